@@ -73,8 +73,8 @@ pub(crate) enum StoreCommand {
     Find(commands::find::FindCommand),
     /// Show a region's change feed, in order of arrival
     Changes(commands::changes::ChangesCommand),
-    /// Import NDJSON, JSON, CSV, TSV, mongoexport, a CouchDB dump or a running Redis
-    Import(commands::import::ImportCommand),
+    /// Import NDJSON, JSON, CSV, TSV, another database's export or a running Redis
+    Import(Box<commands::import::ImportCommand>),
     /// Export a collection as NDJSON, CSV or TSV, optionally compressed with gzip
     Export(commands::export::ExportCommand),
     /// Show the health of the store: regions, links, replication lag and conflicts

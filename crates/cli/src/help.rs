@@ -88,6 +88,7 @@ const EXAMPLES: &[&str] = &[
     "get notes lunch --siblings -o json",
     "import articles articles.ndjson.gz",
     "import users users.csv --key email --type age=integer",
+    "import orders dynamodb.json.gz --key customer,date",
     "import cache redis://127.0.0.1:6379/0",
     "install | kubectl apply --server-side -f -",
     "links list",

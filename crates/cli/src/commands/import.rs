@@ -15,6 +15,8 @@ use crate::target::TargetArguments;
 use crate::transfer::format::Format;
 use crate::transfer::from_redis;
 use crate::transfer::import::{Import, Imported};
+use crate::transfer::numbers::Decimal;
+use crate::transfer::rows::Quoting;
 use crate::transfer::source::Origin;
 
 #[derive(Args, Debug)]
@@ -25,12 +27,37 @@ pub(crate) struct ImportCommand {
     /// import resumes where it stopped
     file: Option<PathBuf>,
     /// Input format. Default: detected from the content
-    #[arg(long, value_enum, value_name = "FORMAT")]
+    #[arg(long, value_enum, ignore_case = true, value_name = "FORMAT")]
     format: Option<Format>,
-    /// Field or column to use as the key. Default: `key` for JSON; `_id` for MongoDB and CouchDB documents; `key`,
+    /// Field or column to use as the key, or several separated by commas. Default: `key` for JSON;
+    /// `_id` for MongoDB and CouchDB documents; `key`,
     /// `id`, `_id` or else the first column for CSV and TSV
     #[arg(id = "field", long = "key", value_name = "FIELD")]
     key: Option<OsString>,
+    /// Character that joins the fields of a composite key. Default: /
+    #[arg(long, value_name = "CHARACTER", requires = "field")]
+    key_separator: Option<char>,
+    /// Location of the records in a Firebase export, such as shop/users, or / for the top level
+    #[arg(long, value_name = "PATH")]
+    path: Option<String>,
+    /// Comma-separated column names for a table without a header row. With --header-line, the names replace the header
+    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    columns: Vec<String>,
+    /// Line of the header row. Earlier lines are ignored
+    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u64).range(1..))]
+    header_line: Option<u64>,
+    /// Character between cells, or `tab`. Default: detected from the content
+    #[arg(long, value_name = "CHARACTER", value_parser = delimiter)]
+    delimiter: Option<u8>,
+    /// How cells are quoted. Default: double for CSV; detected from the content for TSV
+    #[arg(long, value_enum, ignore_case = true, value_name = "STYLE")]
+    quoting: Option<Quoting>,
+    /// Decimal mark in numeric cells. Setting it also allows thousands separators. Default: detected from the content
+    #[arg(long, value_enum, ignore_case = true, value_name = "MARK")]
+    decimal: Option<Decimal>,
+    /// Unquoted cell that represents a missing value. Default: `\N`
+    #[arg(long, value_name = "TEXT")]
+    null: Option<String>,
     /// Character encoding, such as windows-1252. Default: detected from the byte-order mark, otherwise UTF-8
     #[arg(long, value_name = "NAME", value_parser = encoding)]
     encoding: Option<&'static Encoding>,
@@ -79,6 +106,14 @@ fn column(text: &str) -> Result<(String, Column), String> {
     Ok((name.to_owned(), column))
 }
 
+fn delimiter(text: &str) -> Result<u8, String> {
+    match text.to_ascii_lowercase().as_bytes() {
+        b"tab" | b"\\t" => Ok(b'\t'),
+        [byte] if !byte.is_ascii_alphanumeric() && !b"\"\r\n".contains(byte) => Ok(*byte),
+        _ => Err("expected `tab`, or one ASCII character such as ; or |".to_owned()),
+    }
+}
+
 fn encoding(name: &str) -> Result<&'static Encoding, String> {
     let found = Encoding::for_label_no_replacement(name.as_bytes());
     found.ok_or_else(|| "unknown encoding; use a WHATWG encoding label, such as utf-8, utf-16le, windows-1252 or shift_jis".to_owned())
@@ -105,19 +140,10 @@ impl ImportCommand {
                 from_redis::import(&target.client().await?, &self.collection, url).await?;
             return output::show(target.format(), &imported, Imported::told);
         }
+        let origin = self.origin()?;
         let import = Import {
             collection: self.collection,
-            origin: Origin {
-                file: self.file.filter(|file| file.as_os_str() != "-"),
-                format: self.format,
-                key: field,
-                encoding: self.encoding,
-                cells: Cells {
-                    are_numbers_read: self.numbers,
-                    are_empty_absent: self.skip_empty,
-                    columns: self.types.into_iter().collect(),
-                },
-            },
+            origin,
             from_line: self.from_line,
             batch_lines: usize::from(self.batch),
             batches_in_flight: usize::from(self.parallel),
@@ -127,8 +153,38 @@ impl ImportCommand {
         output::show(target.format(), &imported, Imported::told)
     }
 
+    /// The input file and the options for reading it.
+    pub(crate) fn origin(&self) -> Result<Origin, Failure> {
+        let (key, _) = self.keys()?;
+        Ok(Origin {
+            file: self.file.clone().filter(|file| file.as_os_str() != "-"),
+            format: self.format,
+            key,
+            key_separator: self.key_separator,
+            path: self.path.clone(),
+            encoding: self.encoding,
+            cells: self.cells(),
+        })
+    }
+
+    fn cells(&self) -> Cells {
+        Cells {
+            are_numbers_read: self.numbers,
+            are_empty_absent: self.skip_empty,
+            columns: self.types.iter().cloned().collect(),
+            names: self.columns.clone(),
+            header_line: self.header_line,
+            delimiter: self.delimiter,
+            quoting: self.quoting,
+            decimal: self.decimal,
+            null: self.null.clone(),
+        }
+    }
+
     fn describes_file(&self) -> bool {
         self.format.is_some()
+            || self.path.is_some()
+            || self.cells().describes_syntax()
             || self.encoding.is_some()
             || self.from_line.is_some()
             || self.numbers

@@ -1,10 +1,11 @@
-//! What the cells of a table become: pure.
+//! The options for reading a table.
 
 use std::collections::BTreeMap;
 
 use atoll_api::manifest::{FieldDefinition, FieldType};
 
-use crate::json;
+use super::numbers::Decimal;
+use super::rows::{Cell, Quoting};
 
 /// How cells are read. By default each is text as it stands, so `007` and `1e5` stay what they are.
 #[derive(Clone, Debug, Default)]
@@ -15,6 +16,14 @@ pub(crate) struct Cells {
     pub(crate) are_empty_absent: bool,
     /// The columns that are declared fields or were given a type.
     pub(crate) columns: BTreeMap<String, Column>,
+    /// The column names, if the file's header does not supply them.
+    pub(crate) names: Vec<String>,
+    pub(crate) header_line: Option<u64>,
+    pub(crate) delimiter: Option<u8>,
+    pub(crate) quoting: Option<Quoting>,
+    pub(crate) decimal: Option<Decimal>,
+    /// The marker for a missing value.
+    pub(crate) null: Option<String>,
 }
 
 /// What is known of a column.
@@ -47,42 +56,17 @@ impl Cells {
         }
     }
 
-    /// A cell as JSON; `None` if it is left out.
-    pub(crate) fn json(&self, column: &str, cell: &str) -> Result<Option<String>, String> {
-        let known = self.columns.get(column);
-        if cell.is_empty() && (known.is_some() || self.are_empty_absent) {
-            return Ok(None);
-        }
-        let (Column { kind, is_array, .. }, word) =
-            (known.copied().unwrap_or_default(), cell.trim());
-        let wrong = |what| format!("column `{column}`: {cell:.100?} is not {what}");
-        let number = || serde_json::from_str::<serde_json::Number>(word).ok();
-        let text = match kind {
-            _ if is_array => serde_json::from_str::<Vec<serde::de::IgnoredAny>>(word)
-                .map(|_| word.to_owned())
-                .map_err(|_| wrong("a JSON array"))?,
-            Some(FieldType::Number) => number()
-                .map(|_| word.to_owned())
-                .ok_or_else(|| wrong("a number such as 1234.5"))?,
-            Some(FieldType::Integer) => (word.parse::<i128>().map(|whole| whole.to_string()))
-                .map_err(|_| wrong("a whole number"))?,
-            Some(FieldType::Boolean) => (word
-                .to_lowercase()
-                .parse::<bool>()
-                .map(|flag| flag.to_string()))
-            .map_err(|_| wrong("true or false"))?,
-            None if self.are_numbers_read && is_plain(cell) => cell.to_owned(),
-            _ => json::quoted(cell),
-        };
-        Ok(Some(text))
+    /// Whether an option describes the syntax of a table.
+    pub(crate) fn describes_syntax(&self) -> bool {
+        !self.names.is_empty()
+            || self.header_line.is_some()
+            || self.delimiter.is_some()
+            || self.quoting.is_some()
+            || self.decimal.is_some()
+            || self.null.is_some()
     }
-}
 
-/// Whether JSON writes a value so, and people mean it so: `007`, `1e5` and what has twenty digits are names of things.
-fn is_plain(cell: &str) -> bool {
-    let is_number = json::is_exact(cell)
-        && cell
-            .bytes()
-            .all(|byte| matches!(byte, b'0'..=b'9' | b'-' | b'.'));
-    is_number || matches!(cell, "true" | "false")
+    pub(super) fn is_null(&self, cell: &Cell) -> bool {
+        !cell.is_quoted && cell.text == self.null.as_deref().unwrap_or("\\N")
+    }
 }

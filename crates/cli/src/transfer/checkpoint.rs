@@ -54,6 +54,12 @@ pub(crate) struct Exporting {
     pub(crate) prefix: Option<String>,
     /// The first key.
     pub(crate) start: Option<String>,
+    /// Whether soft-deleted Documents are included.
+    #[serde(default)]
+    pub(crate) with_deleted: bool,
+    /// The collection's drops when the export started. A later drop invalidates the exported keys.
+    #[serde(default)]
+    pub(crate) drops: Vec<String>,
 }
 
 impl Reached {

@@ -14,6 +14,12 @@ pub(crate) struct Elements<R> {
     number: u64,
     around: Around,
     state: State,
+    /// The names of the members that lead to the elements.
+    path: Vec<String>,
+    /// The bracket that ends the elements.
+    closing: u8,
+    /// Whether a DynamoDB response refers to a further page.
+    has_next_page: bool,
 }
 
 /// What elements stand in.
@@ -25,6 +31,8 @@ pub(crate) enum Around {
     Array,
     /// The array of an object's member, so called.
     Member(&'static str),
+    /// An object or array whose names or indexes are the keys.
+    Keyed,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,6 +48,7 @@ enum Fault {
     Io(io::Error),
     CutOff,
     Endless,
+    NoMember(String),
     /// What stands there, and what should.
     Unexpected(char, &'static str),
 }
@@ -57,6 +66,21 @@ impl<R: BufRead> Elements<R> {
             number: 0,
             around,
             state: State::Before,
+            path: match around {
+                Around::Member(name) => vec![name.to_owned()],
+                Around::Nothing | Around::Array | Around::Keyed => Vec::new(),
+            },
+            closing: b']',
+            has_next_page: false,
+        }
+    }
+
+    /// Reads the children of a path such as `shop/users` as `{"key": …, "value": …}` records.
+    pub(crate) fn keyed(text: R, path: &str) -> Self {
+        let names = path.split('/').filter(|name| !name.is_empty());
+        Elements {
+            path: names.map(str::to_owned).collect(),
+            ..Elements::new(text, Around::Keyed)
         }
     }
 
@@ -71,13 +95,18 @@ impl<R: BufRead> Elements<R> {
             (Around::Nothing, None) => true,
             (Around::Nothing, Some(_)) => false,
             (_, None) => return Err(Fault::CutOff),
-            (_, Some(b']')) => {
+            (_, Some(byte)) if byte == self.closing => {
                 self.leave()?;
                 true
             }
             (_, Some(_)) if self.state == State::First => false,
             (_, Some(_)) => {
-                self.expect(b',', "a comma or ]")?;
+                let expected = if self.closing == b']' {
+                    "a comma or ]"
+                } else {
+                    "a comma or }"
+                };
+                self.expect(b',', expected)?;
                 false
             }
         };
@@ -85,33 +114,65 @@ impl<R: BufRead> Elements<R> {
         if is_over {
             return Ok(None);
         }
+        if self.around == Around::Keyed {
+            return self.keyed_element().map(Some);
+        }
         self.value().map(Some)
+    }
+
+    /// Firebase exports integer IDs as an array, with `null` in the gaps. A gap becomes an empty record.
+    fn keyed_element(&mut self) -> Result<Vec<u8>, Fault> {
+        let id = if self.closing == b']' {
+            self.number.to_string()
+        } else {
+            self.name()?
+        };
+        let value = self.value()?;
+        if value == b"null" || id == ".priority" {
+            return Ok(Vec::new());
+        }
+        let mut record = format!("{{\"key\":{},\"value\":", json::quoted(&id)).into_bytes();
+        record.extend(value);
+        record.push(b'}');
+        Ok(record)
     }
 
     /// To the first element.
     fn enter(&mut self) -> Result<(), Fault> {
+        for wanted in self.path.clone() {
+            self.expect(b'{', "{")?;
+            while self.name()? != wanted {
+                self.scan(false)?;
+                if self.peek()? == Some(b'}') {
+                    return Err(Fault::NoMember(wanted));
+                }
+                self.expect(b',', "a comma")?;
+            }
+        }
+        let is_array = self.peek()? == Some(b'[');
         match self.around {
             Around::Nothing => Ok(()),
-            Around::Array => self.expect(b'[', "["),
-            Around::Member(wanted) => {
-                self.expect(b'{', "{")?;
-                while !self.name_is(wanted)? {
-                    self.value()?;
-                    self.expect(b',', "a comma")?;
-                }
-                self.expect(b'[', "[")
+            Around::Keyed if !is_array => {
+                self.closing = b'}';
+                self.expect(b'{', "an object")
             }
+            Around::Array | Around::Member(_) | Around::Keyed => self.expect(b'[', "["),
         }
     }
 
     /// From the last element to the end of the file, which has to be whole.
     fn leave(&mut self) -> Result<(), Fault> {
-        self.expect(b']', "]")?;
-        if matches!(self.around, Around::Member(_)) {
+        self.expect(self.closing, "a closing bracket")?;
+        for _ in 0..self.path.len() {
             while self.peek()? == Some(b',') {
                 self.expect(b',', "a comma")?;
-                self.name_is("")?;
-                self.value()?;
+                let name = self.name()?;
+                if matches!(name.as_str(), "LastEvaluatedKey" | "NextToken")
+                    && self.peek()? != Some(b'n')
+                {
+                    self.has_next_page = true;
+                }
+                self.scan(false)?;
             }
             self.expect(b'}', "}")?;
         }
@@ -121,10 +182,12 @@ impl<R: BufRead> Elements<R> {
         }
     }
 
-    fn name_is(&mut self, wanted: &str) -> Result<bool, Fault> {
-        let name = self.value()?;
+    fn name(&mut self) -> Result<String, Fault> {
+        let first = char::from(self.peek()?.ok_or(Fault::CutOff)?);
+        let name = serde_json::from_slice::<String>(&self.value()?);
+        let name = name.map_err(|_| Fault::Unexpected(first, "a name in quotes"))?;
         self.expect(b':', "a colon")?;
-        Ok(name == json::quoted(wanted).as_bytes())
+        Ok(name)
     }
 
     fn expect(&mut self, wanted: u8, told: &'static str) -> Result<(), Fault> {
@@ -157,6 +220,11 @@ impl<R: BufRead> Elements<R> {
 
     /// All of the next value.
     fn value(&mut self) -> Result<Vec<u8>, Fault> {
+        self.scan(true)
+    }
+
+    /// Moves past the next value. A value that is not kept can have any size.
+    fn scan(&mut self, is_kept: bool) -> Result<Vec<u8>, Fault> {
         self.peek()?;
         let mut value = Vec::new();
         let mut scan = Scan::default();
@@ -184,6 +252,9 @@ impl<R: BufRead> Elements<R> {
                 let found = self.peek()?.ok_or(Fault::CutOff)?;
                 return Err(Fault::Unexpected(char::from(found), "a value"));
             }
+            if !is_kept {
+                value.truncate(1);
+            }
             if value.len() > RECORD_BYTES_MAX {
                 return Err(Fault::Endless);
             }
@@ -205,10 +276,19 @@ impl<R: BufRead + Send> Records for Elements<R> {
             Err(Fault::Io(error)) => Err(unreadable(&place, &error)),
             Err(Fault::CutOff) => Err(unreadable(&place, &io::ErrorKind::UnexpectedEof.into())),
             Err(Fault::Endless) => Err(endless(&place)),
+            Err(Fault::NoMember(name)) => Err(Failure::new(format!(
+                "the JSON object has no member `{name}`; names are case-sensitive"
+            ))),
             Err(Fault::Unexpected(found, wanted)) => Err(Failure::new(format!(
                 "{place}: expected {wanted}, found {found}"
             ))),
         }
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        let warning =
+            "The file is only one page of a DynamoDB scan. Import the remaining pages too.";
+        Vec::from_iter(self.has_next_page.then(|| warning.to_owned()))
     }
 }
 

@@ -12,7 +12,7 @@ use atoll_client::{Client, ReadOptions};
 use super::checkpoint::{Checkpoint, Exporting};
 use super::form::Form;
 use super::leaves::Database;
-use super::texts;
+use super::{drops, texts};
 use crate::failure::Failure;
 use crate::output;
 use crate::progress;
@@ -75,8 +75,14 @@ impl Export {
             let fault = "cannot use --deleted with CSV or TSV: these formats cannot mark Documents as soft-deleted";
             return Err(Failure::usage(fault).help("use a file name that ends in .ndjson"));
         }
+        let drops_before = drops::list(client, &self.collection).await?;
         let mut sink = match &self.file {
-            Some(path) => Sink::open(path, &self.source(client).await?)?,
+            Some(path) => Sink::open(
+                path,
+                &self
+                    .source(client, drops_before.as_deref().unwrap_or_default())
+                    .await?,
+            )?,
             None => Sink::default(),
         };
         let rules = collection.and_then(|one| one.rules.as_ref());
@@ -101,6 +107,7 @@ impl Export {
             }
         }
         bar.finish_and_clear();
+        drops::check_none_since(client, &self.collection, drops_before.as_deref()).await?;
         let (kept, unresolved) = (sink.kept, sink.unresolved);
         if let Some(path) = &self.file {
             sink.finish(path)?;
@@ -192,12 +199,14 @@ impl Export {
         Ok(())
     }
 
-    async fn source(&self, client: &Client) -> Result<Exporting, Failure> {
+    async fn source(&self, client: &Client, drops: &[String]) -> Result<Exporting, Failure> {
         Ok(Exporting {
             store: client.members().await?.store,
             collection: self.collection.clone(),
             prefix: self.prefix.clone(),
             start: self.start.clone(),
+            with_deleted: self.with_deleted,
+            drops: drops.to_vec(),
         })
     }
 }
@@ -231,7 +240,7 @@ impl Sink {
         if checkpoint.read().map_err(unusable)?.as_ref() != Some(source) {
             if file.metadata().map_err(unusable)?.len() > 0 {
                 output::note(&format!(
-                    "{} belongs to another export: starting over.",
+                    "{} belongs to another export, or predates a drop: starting over.",
                     part.display()
                 ));
             }
@@ -336,6 +345,8 @@ mod tests {
             collection: collection.to_owned(),
             prefix: None,
             start: None,
+            with_deleted: false,
+            drops: Vec::new(),
         }
     }
 

@@ -19,6 +19,10 @@ pub(crate) enum Format {
     Mongoexport,
     /// CouchDB's response to _all_docs?include_docs=true
     Couchdb,
+    /// DynamoDB JSON, from an export to S3 or from `aws dynamodb scan`
+    Dynamodb,
+    /// One JSON object of records keyed by ID, as exported by Firebase
+    Firebase,
 }
 
 /// How the records of a file follow one another.
@@ -32,6 +36,10 @@ pub(crate) enum Framing {
     Array,
     /// Elements of the array `rows` of one object.
     Rows,
+    /// Elements of the array `Items` in a DynamoDB response.
+    Items,
+    /// Members of one object, whose names are the keys.
+    Keyed,
     /// Rows below a header.
     Table {
         /// What stands between cells.
@@ -43,27 +51,31 @@ pub(crate) enum Framing {
 const SEPARATORS: [u8; 3] = [b',', b';', b'\t'];
 
 impl Framing {
-    /// Of a file that begins so: with its first two lines, if they are not too long.
+    /// Of a file that begins so: with at least two lines, if they are not too long.
     pub(crate) fn of(beginning: &str, format: Option<Format>) -> Result<Self, String> {
         let found = of_json(beginning);
         match format {
             Some(Format::Csv) => {
-                let separator = separator(beginning, &SEPARATORS[..2]);
+                let found = match separator(beginning, &SEPARATORS[..2])? {
+                    None => any_separator(beginning)?,
+                    found => found,
+                };
                 Ok(Framing::Table {
-                    separator: separator?.unwrap_or(b','),
+                    separator: found.unwrap_or(b','),
                 })
             }
             Some(Format::Tsv) => Ok(Framing::Table { separator: b'\t' }),
             Some(Format::Ndjson) => Ok(found
                 .filter(|found| *found == Framing::Printed)
                 .unwrap_or(Framing::Lines)),
-            Some(Format::Json | Format::Mongoexport | Format::Couchdb) => {
+            Some(Format::Firebase) => Ok(Framing::Keyed),
+            Some(Format::Json | Format::Mongoexport | Format::Couchdb | Format::Dynamodb) => {
                 found.ok_or_else(|| "the file is not JSON: expected { or [ at the start".to_owned())
             }
             None => match found {
                 Some(found) => Ok(found),
                 None if beginning.trim().is_empty() => Ok(Framing::Lines),
-                None => match separator(beginning, &SEPARATORS)? {
+                None => match any_separator(beginning)? {
                     Some(separator) => Ok(Framing::Table { separator }),
                     None => Err(format!(
                         "cannot detect the format: line 1 is neither JSON nor a header of several columns: {}",
@@ -78,18 +90,24 @@ impl Framing {
     pub(crate) fn unit(self) -> &'static str {
         match self {
             Framing::Lines | Framing::Table { .. } => "line",
-            Framing::Printed | Framing::Array | Framing::Rows => "element",
+            Framing::Printed | Framing::Array | Framing::Rows | Framing::Items | Framing::Keyed => {
+                "element"
+            }
         }
     }
 }
 
 fn of_json(beginning: &str) -> Option<Framing> {
     let text = beginning.trim_start();
-    let first_line = text.lines().next().unwrap_or_default().trim_end();
+    // A line that exceeds the sample is not pretty-printed.
+    let (first_line, _) = text.split_once(['\r', '\n']).unwrap_or_default();
+    let first_line = first_line.trim_end();
+    let has_cr_endings = !text.contains('\n') && text.contains("}\r{");
     match text.as_bytes().first()? {
         b'[' => Some(Framing::Array),
         b'{' if has_rows(text) => Some(Framing::Rows),
-        b'{' if first_line.ends_with(['{', '[', ',']) => Some(Framing::Printed),
+        b'{' if has_items(text) => Some(Framing::Items),
+        b'{' if has_cr_endings || first_line.ends_with(['{', '[', ',']) => Some(Framing::Printed),
         b'{' => Some(Framing::Lines),
         _ => None,
     }
@@ -97,16 +115,45 @@ fn of_json(beginning: &str) -> Option<Framing> {
 
 /// Whether it begins as `{"total_rows":3,"offset":0,"rows":[` does.
 fn has_rows(text: &str) -> bool {
-    const BEFORE_ROWS_MAX: usize = 400;
-    let squeezed = text.chars().filter(|c| !c.is_whitespace());
-    let squeezed: String = squeezed.take(BEFORE_ROWS_MAX).collect();
-    squeezed
+    squeezed(text)
         .split_once("\"rows\":[")
         .is_some_and(|(before, _)| {
             before == "{"
                 || before.starts_with("{\"total_rows\":")
                 || before.starts_with("{\"offset\":")
         })
+}
+
+/// Whether the text starts like `{"Items":[{"id":{"S":`, or like a DynamoDB response without items.
+fn has_items(text: &str) -> bool {
+    let text = squeezed(text);
+    let (before, items) = text.split_once("\"Items\":[").unwrap_or_default();
+    let (_, value) = items.split_once("\":").unwrap_or_default();
+    let is_typed = super::dynamodb::TYPES
+        .iter()
+        .any(|kind| value.starts_with(&format!("{{\"{kind}\":")));
+    let is_empty = items.starts_with(']') && text.contains("\"ScannedCount\":");
+    let is_response = before == "{"
+        || before.starts_with("{\"Count\":")
+        || before.starts_with("{\"ConsumedCapacity\":");
+    is_response && (is_typed || is_empty)
+}
+
+/// The start of a text without whitespace.
+fn squeezed(text: &str) -> String {
+    const CHARACTERS_MAX: usize = 400;
+    text.chars()
+        .filter(|c| !c.is_whitespace())
+        .take(CHARACTERS_MAX)
+        .collect()
+}
+
+/// Pipes are the delimiter only if the header contains no other candidate.
+fn any_separator(beginning: &str) -> Result<Option<u8>, String> {
+    match separator(beginning, &SEPARATORS)? {
+        None => separator(beginning, b"|"),
+        found => Ok(found),
+    }
 }
 
 /// What stands between the cells of a header; `None` when it is one cell.
@@ -133,7 +180,7 @@ fn separator(beginning: &str, candidates: &[u8]) -> Result<Option<u8>, String> {
     match fitting.as_slice() {
         [separator] => Ok(Some(**separator)),
         _ => Err(format!(
-            "the delimiter in line 1 is ambiguous ({}): quote the column names that contain one of these characters",
+            "the delimiter in line 1 is ambiguous ({}): choose one with --delimiter",
             possible
                 .iter()
                 .map(|s| named(*s))
@@ -148,7 +195,9 @@ pub(crate) fn named(separator: u8) -> &'static str {
     match separator {
         b';' => "semicolons",
         b'\t' => "tabs",
-        _ => "commas",
+        b',' => "commas",
+        b'|' => "pipes",
+        _ => "a custom delimiter",
     }
 }
 

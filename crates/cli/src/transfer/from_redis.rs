@@ -18,8 +18,8 @@ use crate::output;
 const ANSWERS_WITHIN: Duration = Duration::from_secs(30);
 const PAGE_KEYS: usize = 100;
 const BATCH_BYTES: usize = 4 << 20;
-/// It fits into one request with the batch before it, so its export can be imported too.
-const KEY_BYTES_MAX: usize = 11 << 20;
+/// The largest key that an export can read back.
+const KEY_BYTES_MAX: usize = 255 << 20;
 /// Of the keys that are left out, so many are named.
 const NAMED_MAX: u64 = 20;
 /// At most, for each name and value of a stream entry.
@@ -49,7 +49,16 @@ pub(crate) async fn import(
         )));
     }
     let mut source = Source::open(url).map_err(|error| failed(&error))?;
-    let (sender, mut written, mut left_out) = (Sender { client, unit: UNIT }, 0, 0);
+    let (sender, mut written, mut left_out) = (
+        Sender {
+            client,
+            unit: UNIT,
+            data_type: DataType::Mixed,
+            declared: &[],
+        },
+        0,
+        0,
+    );
     while let Some(page) = source.next_page().map_err(|error| failed(&error))? {
         let (mut batch, mut bytes) = (Vec::new(), 0);
         for read in page {
@@ -260,7 +269,7 @@ fn write_of(
     write.key = mixed_names::key(&name.into())
         .map_err(|_| "the key name exceeds 1,024 bytes")?
         .to_string();
-    write.put = Some(json.ok_or("the content exceeds 11 MiB as JSON")?);
+    write.put = Some(json.ok_or("the content exceeds 255 MiB as JSON")?);
     let now_ms = jiff::Timestamp::now().as_millisecond().unsigned_abs();
     write.expires_at = u64::try_from(left_ms)
         .ok()

@@ -15,9 +15,9 @@ use indicatif::ProgressBar;
 use super::checkpoint::{Checkpoint, Reached};
 use super::reading::{Batch, Reading};
 use super::source::Origin;
-use super::{leaves, texts};
+use super::{drops, leaves, resume, texts};
 use crate::failure::Failure;
-use crate::wording;
+use crate::{output, wording};
 
 /// What to import, and how.
 #[derive(Clone, Debug)]
@@ -65,28 +65,59 @@ impl Import {
             collection.rules.map(|rules| rules.definition),
         );
         let mut origin = self.origin.clone();
+        let home = rules
+            .as_ref()
+            .and_then(|rules| rules.writes.as_ref()?.home.as_ref()?.field.clone());
+        let mut declared: Vec<String> = home.into_iter().collect();
         if let Some(fields) = rules
             .as_ref()
             .and_then(CollectionDefinition::field_definitions)
         {
             origin.cells.declare(&fields);
+            declared.extend(fields.iter().map(|field| field.path.clone()));
         }
         let store = client.members().await?.store;
-        let checkpoint = self.origin.file.as_deref().map(Checkpoint::beside);
-        let earlier = match (&checkpoint, self.from_line) {
+        let drops_before = drops::list(client, &self.collection).await?;
+        // A pipe cannot be read twice.
+        let checkpoint = self
+            .origin
+            .file
+            .as_deref()
+            .filter(|file| file.is_file())
+            .map(Checkpoint::beside);
+        let earlier: Option<Reached> = match (&checkpoint, self.from_line) {
             (Some(checkpoint), None) => checkpoint.read()?,
             _ => None,
         };
         let start = Reached::nothing(&store, &self.collection);
         let (origin, from) = (&origin, self.from_line);
-        let reading = Reading::open(origin, data_type, &start, earlier.as_ref(), from);
-        let mut reading = reading.map_err(|failure| failure.more_help("nothing was written"))?;
-        reading.has_soft_deletes = rules.is_some_and(|rules| rules.deletes == Some(Deletes::Soft));
+        let has_soft_deletes = rules.is_some_and(|rules| rules.deletes == Some(Deletes::Soft));
+        let open = |earlier: Option<&Reached>| -> Result<Reading, Failure> {
+            let reading = Reading::open(origin, data_type, &start, earlier, from);
+            let mut reading =
+                reading.map_err(|failure| failure.more_help("nothing was written"))?;
+            reading.has_soft_deletes = has_soft_deletes;
+            Ok(reading)
+        };
+        let mut reading = open(earlier.as_ref())?;
+        if earlier.as_ref() == Some(&reading.reached) {
+            let last = reading.reached.lines;
+            reading = open(None)?;
+            if Box::pin(resume::can_skip(client, &mut reading, data_type, last)).await? {
+                reading.reset_counts();
+            } else {
+                output::note(
+                    "Cannot confirm that the collection still has all records of the interrupted import. Starting from the first line.",
+                );
+                reading = open(None)?;
+            }
+        }
         (self.tell)(&reading.told(origin));
         let skipped = reading.reached.lines;
         let mut flight = Flight {
             client,
             data_type,
+            declared: &declared,
             checkpoint,
             unit: reading.unit(),
             sent: FuturesOrdered::new(),
@@ -101,6 +132,9 @@ impl Import {
         bar.finish_and_clear();
         reading.tell_passed_over();
         reading.repeats.tell();
+        for warning in reading.warnings() {
+            output::note(&wording::visible(&warning));
+        }
         if let Err(failure) = sent {
             flight.settle().await;
             return Err(flight.stopped(failure));
@@ -108,6 +142,7 @@ impl Import {
         if let Some(checkpoint) = &flight.checkpoint {
             checkpoint.remove()?;
         }
+        drops::check_none_since(client, &self.collection, drops_before.as_deref()).await?;
         Ok(Imported {
             skipped,
             written: flight.written.saturating_sub(reading.repeats.count),
@@ -146,6 +181,7 @@ impl Import {
 struct Flight<'a> {
     client: &'a Client,
     data_type: DataType,
+    declared: &'a [String],
     checkpoint: Option<Checkpoint>,
     unit: &'static str,
     sent: FuturesOrdered<BoxFuture<'a, Result<Landed, Failure>>>,
@@ -177,13 +213,17 @@ impl<'a> Flight<'a> {
             .retain(|earlier| !keys.contains(&earlier.write.key));
         self.written += (before - self.waiting.len()) as u64;
         self.keys.push_back(keys);
-        let sent = send(self.sender(), self.data_type, batch);
+        let sent = send(self.sender(), batch);
         self.sent.push_back(Box::pin(sent));
     }
 
     fn sender(&self) -> Sender<'a> {
-        let (client, unit) = (self.client, self.unit);
-        Sender { client, unit }
+        Sender {
+            client: self.client,
+            unit: self.unit,
+            data_type: self.data_type,
+            declared: self.declared,
+        }
     }
 
     /// Writes the records that have waited for the targets of their references.
@@ -258,8 +298,14 @@ impl<'a> Flight<'a> {
     }
 }
 
-async fn send(sender: Sender<'_>, data_type: DataType, batch: Batch) -> Result<Landed, Failure> {
-    let (Sender { client, unit }, mut waiting) = (sender, Vec::new());
+async fn send(sender: Sender<'_>, batch: Batch) -> Result<Landed, Failure> {
+    let Sender {
+        client,
+        unit,
+        data_type,
+        ..
+    } = sender;
+    let mut waiting = Vec::new();
     let Batch {
         operations,
         numbers,

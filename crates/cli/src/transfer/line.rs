@@ -175,7 +175,8 @@ pub(super) fn bytes_max(data_type: DataType) -> usize {
     if data_type == DataType::Revisions {
         atoll_client::Client::COUCH_BYTES_MAX
     } else {
-        super::records::RECORD_BYTES_MAX
+        // The largest response that an export accepts.
+        256 << 20
     }
 }
 

@@ -98,16 +98,11 @@ impl Reading {
         let source = origin.open(data_type)?;
         let mut reached = start.clone();
         if let Some(shape) = &source.shape {
-            shape.key().clone_into(&mut reached.key);
+            reached.key = shape.key();
         }
-        let is_named = |key: &str| {
-            ["key", "id", "_id"]
-                .iter()
-                .any(|n| n.eq_ignore_ascii_case(key))
-        };
         let is_guessed = matches!(source.framing, Framing::Table { .. })
             && origin.key.is_none()
-            && !is_named(&reached.key);
+            && super::key::usual(std::slice::from_ref(&reached.key)).is_none();
         Ok(Reading {
             source,
             data_type,
@@ -150,13 +145,22 @@ impl Reading {
 
     /// The next writes. A record that is refused comes after all that are before it.
     pub(crate) fn batch(&mut self, records_max: usize) -> Result<Option<Batch>, Failure> {
+        self.batch_until(records_max, u64::MAX)
+    }
+
+    /// Like [`Reading::batch`], but stops after the record with the number `last`.
+    pub(crate) fn batch_until(
+        &mut self,
+        records_max: usize,
+        last: u64,
+    ) -> Result<Option<Batch>, Failure> {
         if let Some(refused) = self.refused.take() {
             return Err(refused);
         }
         let (mut operations, mut numbers, mut bytes) = (Vec::new(), Vec::new(), 0);
         while operations.len() < records_max && bytes < BATCH_BYTES_MAX {
             let before = self.reached.bytes;
-            match self.operation() {
+            match self.operation(last) {
                 Ok(Some(operation)) => operations.push(operation),
                 Ok(None) => break,
                 Err(refused) if operations.is_empty() => return Err(refused),
@@ -177,8 +181,10 @@ impl Reading {
     }
 
     /// The write of the next record that is one.
-    fn operation(&mut self) -> Result<Option<BatchItem>, Failure> {
-        while let Some(record) = self.source.next()? {
+    fn operation(&mut self, last: u64) -> Result<Option<BatchItem>, Failure> {
+        while self.reached.lines < last
+            && let Some(record) = self.source.next()?
+        {
             let (unit, number) = (self.unit(), record.number);
             let refused = move |fault| Failure::new(format!("{unit} {number}: {fault}"));
             let text = input::unmarked(&record.text);
@@ -220,8 +226,22 @@ impl Reading {
             ));
         }
         let operation = line::operation(&self.reached.collection, self.data_type, item)?;
-        self.repeats.note(self.data_type, &operation.key);
+        if !matches!(self.source.shape, Some(Shape::Dynamo { .. })) {
+            self.repeats.note(self.data_type, &operation.key);
+        } else if self.repeats.is_repeat(&operation.key) {
+            return Err(format!(
+                "duplicate key `{}` would overwrite an earlier item: name both parts of the table's key with --key PARTITION_KEY,SORT_KEY",
+                operation.key
+            ));
+        }
         Ok(operation)
+    }
+
+    /// Excludes the records so far from the summary. Their keys still count as duplicates.
+    pub(crate) fn reset_counts(&mut self) {
+        self.passed_over = 0;
+        self.names_passed_over.clear();
+        self.repeats.reset_count();
     }
 
     fn pass_over(&mut self, name: String) {
@@ -229,6 +249,11 @@ impl Reading {
         if self.names_passed_over.len() < NAMES_TOLD {
             self.names_passed_over.push(name);
         }
+    }
+
+    /// What may have been misread so far.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        self.source.warnings()
     }
 
     /// Names what was passed over.

@@ -1,5 +1,6 @@
 //! The records of a file, one after the other: as much memory as the largest of them takes.
 
+use std::collections::BTreeMap;
 use std::io::{self, BufRead, Read as _};
 
 use crate::failure::Failure;
@@ -21,6 +22,32 @@ pub(crate) struct Record {
 pub(crate) trait Records: Send {
     /// The next one.
     fn next(&mut self) -> Result<Option<Record>, Failure>;
+
+    /// What may have been misread so far.
+    fn warnings(&self) -> Vec<String> {
+        Vec::new()
+    }
+}
+
+/// The first warning for each topic and column.
+#[derive(Default)]
+pub(super) struct Warnings(BTreeMap<(&'static str, String), String>);
+
+impl Warnings {
+    pub(super) fn add(
+        &mut self,
+        topic: &'static str,
+        column: &str,
+        message: impl FnOnce() -> String,
+    ) {
+        self.0
+            .entry((topic, column.to_owned()))
+            .or_insert_with(message);
+    }
+
+    pub(super) fn messages(&self) -> Vec<String> {
+        self.0.values().cloned().collect()
+    }
 }
 
 /// One record a line.

@@ -22,18 +22,27 @@ pub(crate) struct Repeats {
 impl Repeats {
     /// Notes a key that is about to be written.
     pub(crate) fn note(&mut self, data_type: DataType, key: &str) {
-        if !super::line::replaces(data_type) {
-            return;
-        }
-        let hash = self.hashes.hasher().hash_one(key);
-        if self.hashes.contains(&hash) {
+        if super::line::replaces(data_type) && self.is_repeat(key) {
             self.count += 1;
             if self.names.len() < NAMES_TOLD {
                 self.names.push(wording::short(key, 60));
             }
-        } else if self.hashes.len() < KEYS_MAX {
-            self.hashes.insert(hash);
         }
+    }
+
+    /// Remembers a key, and returns whether it was seen before.
+    pub(crate) fn is_repeat(&mut self, key: &str) -> bool {
+        let hash = self.hashes.hasher().hash_one(key);
+        if self.hashes.len() < KEYS_MAX {
+            !self.hashes.insert(hash)
+        } else {
+            self.hashes.contains(&hash)
+        }
+    }
+
+    pub(crate) fn reset_count(&mut self) {
+        self.count = 0;
+        self.names.clear();
     }
 
     /// Names them.

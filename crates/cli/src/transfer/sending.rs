@@ -3,9 +3,11 @@
 use std::collections::HashSet;
 
 use atoll_api::http::{BatchItem, BatchItems, Reason};
+use atoll_api::manifest::DataType;
 use atoll_client::{Client, ClientError, WriteOptions};
 use futures_util::future::join_all;
 
+use super::split::{PAYLOAD_BYTES_MAX, split};
 use crate::failure::Failure;
 
 /// Writes of one key each that are on their way at once.
@@ -15,6 +17,8 @@ const WAITING_BYTES_MAX: usize = 256 << 20;
 /// Of those that are tried as one batch.
 const TOGETHER_BYTES_MAX: usize = 8 << 20;
 const TOGETHER_MAX: usize = 5000;
+/// Fields or elements per part of a large key, and parts per request. Small nodes and long field names need the later sizes.
+const PART_SIZES: [(usize, usize); 4] = [(8000, 8), (8000, 1), (500, 1), (32, 1)];
 
 /// The write of one record. With `delete` beside its value, the Document is written and then soft-deleted.
 #[derive(Clone)]
@@ -28,11 +32,20 @@ pub(crate) struct Numbered {
 pub(crate) struct Sender<'a> {
     pub(crate) client: &'a Client,
     pub(crate) unit: &'static str,
+    pub(crate) data_type: DataType,
+    /// JSON pointers to the fields that the collection's rules use.
+    pub(crate) declared: &'a [String],
 }
 
 impl Numbered {
     fn bytes(&self) -> usize {
-        256 + self.write.put.as_ref().map_or(0, |json| json.get().len())
+        let write = &self.write;
+        let json = write
+            .put
+            .as_ref()
+            .or(write.patch.as_ref())
+            .or(write.ops.as_ref());
+        256 + json.map_or(0, |json| json.get().len())
     }
 
     fn operations(&self) -> impl Iterator<Item = BatchItem> {
@@ -48,6 +61,9 @@ impl Numbered {
 impl Sender<'_> {
     /// As one batch; else one by one, since only nodes know the homes. Answers with those that wait.
     pub(crate) async fn send(self, writes: Vec<Numbered>) -> Result<Vec<Numbered>, Failure> {
+        if !fits_request(&writes) {
+            return self.each(writes).await;
+        }
         match self.together(&writes).await {
             Ok(()) => Ok(Vec::new()),
             Err(error) if may_go_alone(&error) => self.each(writes).await,
@@ -79,7 +95,7 @@ impl Sender<'_> {
             if waiting.len() == before {
                 waiting.sort_by_key(|one| one.number);
                 let first = &waiting[..1];
-                self.together(first)
+                self.alone(&first[0])
                     .await
                     .map_err(|error| self.failed(error, first))?;
                 waiting.remove(0);
@@ -93,6 +109,48 @@ impl Sender<'_> {
         self.client.batch_items(&batch, &options).await.map(drop)
     }
 
+    /// Writes one key, in parts if the key exceeds the limits of one write.
+    async fn alone(self, one: &Numbered) -> Result<(), ClientError> {
+        let (whole, mut rejection) = (std::slice::from_ref(one), None);
+        if fits_request(whole) {
+            match self.together(whole).await {
+                Err(error) if is_too_large(&error) => rejection = Some(error),
+                result => return result,
+            }
+        }
+        for (slots_max, parts_max) in PART_SIZES {
+            let Some(parts) = split(&one.write, self.data_type, self.declared, slots_max) else {
+                break;
+            };
+            let number = one.number;
+            let parts: Vec<Numbered> = parts
+                .into_iter()
+                .map(|write| Numbered { number, write })
+                .collect();
+            match self.in_parts(&parts, parts_max).await {
+                Err(error) if is_too_large(&error) => rejection = Some(error),
+                result => return result,
+            }
+        }
+        match rejection {
+            Some(error) => Err(error),
+            // The server's response names the limit.
+            None => self.together(whole).await,
+        }
+    }
+
+    async fn in_parts(self, mut parts: &[Numbered], parts_max: usize) -> Result<(), ClientError> {
+        while !parts.is_empty() {
+            let mut count = parts.len().min(parts_max);
+            while count > 1 && !fits_request(&parts[..count]) {
+                count -= 1;
+            }
+            self.together(&parts[..count]).await?;
+            parts = &parts[count..];
+        }
+        Ok(())
+    }
+
     /// Writes of one key keep their order.
     async fn each(self, writes: Vec<Numbered>) -> Result<Vec<Numbered>, Failure> {
         let (mut rest, mut waiting) = (writes.into_iter().peekable(), Vec::<Numbered>::new());
@@ -102,7 +160,7 @@ impl Sender<'_> {
                 && let Some(one) = rest.next_if(|next| !keys.contains(&next.write.key))
             {
                 keys.insert(one.write.key.clone());
-                sent.push(async move { (self.together(std::slice::from_ref(&one)).await, one) });
+                sent.push(async move { (self.alone(&one).await, one) });
             }
             waiting.retain(|earlier| !keys.contains(&earlier.write.key));
             for (answer, one) in join_all(sent).await {
@@ -123,7 +181,11 @@ impl Sender<'_> {
             .flat_map(|one| one.operations().map(|_| one.number));
         let (numbers, unit) = (Vec::from_iter(numbers), self.unit);
         let operation = error.problem().and_then(|problem| problem.operation);
-        let operation = operation.or((writes.len() == 1).then_some(0));
+        let operation = if writes.len() == 1 {
+            Some(0)
+        } else {
+            operation
+        };
         let place = match operation.and_then(|operation| numbers.get(operation)) {
             Some(number) => format!("{unit} {number}"),
             None => range(&numbers, unit),
@@ -132,10 +194,19 @@ impl Sender<'_> {
     }
 }
 
+/// A server can close the connection instead of responding to an oversized request.
+fn fits_request(writes: &[Numbered]) -> bool {
+    writes.iter().map(Numbered::bytes).sum::<usize>() <= PAYLOAD_BYTES_MAX
+}
+
+fn is_too_large(error: &ClientError) -> bool {
+    error.reason() == Some(Reason::TooLarge)
+}
+
 fn may_go_alone(error: &ClientError) -> bool {
     matches!(
         error.reason(),
-        Some(Reason::SeveralHomes | Reason::MissingReference)
+        Some(Reason::SeveralHomes | Reason::MissingReference | Reason::TooLarge)
     )
 }
 

@@ -6,8 +6,9 @@
 use atoll_api::http::{KeyItem, RawJson};
 use atoll_api::manifest::DataType;
 
-use super::extended_json;
 use super::format::{Format, Framing};
+use super::key::{self, KeyFields, listed};
+use super::{dynamodb, extended_json};
 use crate::json;
 
 /// Members of a line of ours besides its key.
@@ -42,11 +43,13 @@ pub(crate) enum Shape {
     /// Lines of ours, or of two columns.
     Pairs { key: String },
     /// Objects that are values as a whole.
-    Objects { key: String },
+    Objects { key: KeyFields },
     /// The same, in MongoDB's Extended JSON.
-    Mongo { key: String },
+    Mongo { key: KeyFields },
     /// Rows of CouchDB around documents.
-    Couch { key: String },
+    Couch { key: KeyFields },
+    /// Items in DynamoDB's typed JSON.
+    Dynamo { key: KeyFields },
 }
 
 /// What is known of a file besides its records.
@@ -56,6 +59,8 @@ pub(crate) struct Known<'a> {
     pub(crate) framing: Framing,
     /// The field that somebody named as the key.
     pub(crate) key: Option<&'a str>,
+    /// Joins the fields of a composite key.
+    pub(crate) key_separator: char,
     /// Of the collection.
     pub(crate) data_type: DataType,
 }
@@ -72,14 +77,28 @@ pub(crate) enum Taken {
 impl Shape {
     /// Of a file whose first record is this.
     pub(crate) fn of(first: &str, known: Known<'_>) -> Result<Self, String> {
-        let names = names(&members(first)?);
+        let fields = members(first)?;
+        if known.format == Some(Format::Dynamodb) || dynamodb::is_item(&fields) {
+            let attributes = names(&members(&dynamodb::plain(first)?)?);
+            return Ok(Shape::Dynamo {
+                key: known.dynamo_key(&attributes)?,
+            });
+        }
+        let document = member(&fields, "doc").and_then(|document| members(document).ok());
+        let document = names(&document.unwrap_or_default());
+        let names = names(&fields);
         if known.has_rows_around(&names) {
-            let key = known.key.unwrap_or("_id").to_owned();
+            // The first row can be a design document, which lacks the key field.
+            let wanted = known.key.unwrap_or("_id");
+            let key = KeyFields::resolve(wanted, known.key_separator, &document)
+                .unwrap_or_else(|_| KeyFields::single(wanted));
             return Ok(Shape::Couch { key });
         }
         let key = known.key_among(&names)?;
-        if known.are_pairs(&names, &key) {
-            Ok(Shape::Pairs { key })
+        if key.names.len() == 1 && known.are_pairs(&names, &key.names[0]) {
+            Ok(Shape::Pairs {
+                key: key.to_string(),
+            })
         } else if known.is_mongo(&names) {
             Ok(Shape::Mongo { key })
         } else {
@@ -88,12 +107,13 @@ impl Shape {
     }
 
     /// The field that is the key.
-    pub(crate) fn key(&self) -> &str {
+    pub(crate) fn key(&self) -> String {
         match self {
-            Shape::Pairs { key }
-            | Shape::Objects { key }
+            Shape::Pairs { key } => key.clone(),
+            Shape::Objects { key }
             | Shape::Mongo { key }
-            | Shape::Couch { key } => key,
+            | Shape::Couch { key }
+            | Shape::Dynamo { key } => key.to_string(),
         }
     }
 
@@ -108,6 +128,11 @@ impl Shape {
                 item(&members, key, plain.into_owned())
             }
             Shape::Couch { key } => of_row(&members, key),
+            Shape::Dynamo { key } => {
+                let plain = dynamodb::plain(record)?;
+                let attributes = self::members(&plain)?;
+                item(&attributes, key, plain.clone())
+            }
         }
     }
 }
@@ -134,21 +159,25 @@ impl Known<'_> {
     }
 
     /// The field that is the key.
-    fn key_among(&self, names: &[String]) -> Result<String, String> {
+    fn key_among(&self, names: &[String]) -> Result<KeyFields, String> {
         match self.key {
-            Some(key) if has(names, key) => Ok(key.to_owned()),
-            Some(key) => Err(format!(
-                "key field `{key}` not found; available fields: {}",
-                listed(names)
-            )),
-            None if self.is_table() => Ok(key_column(names)),
-            None if has(names, "_id") => Ok("_id".to_owned()),
-            None if has(names, "key") => Ok("key".to_owned()),
+            Some(wanted) => KeyFields::resolve(wanted, self.key_separator, names),
+            None if self.is_table() => Ok(key::default_column(names)),
+            None if has(names, "_id") => Ok(KeyFields::single("_id")),
+            None if has(names, "key") => Ok(KeyFields::single("key")),
             None => Err(format!(
-                "the record has no `key` field: use --key to choose one of {}",
+                "the record has no `key` field: use --key to choose one of {}, or --path for an object of records keyed by ID",
                 listed(names)
             )),
         }
+    }
+
+    /// An export does not include the table's key schema, and a guess could merge items.
+    fn dynamo_key(&self, names: &[String]) -> Result<KeyFields, String> {
+        let wanted = self.key.ok_or_else(|| {
+            format!("a DynamoDB export does not name its key: pass --key PARTITION_KEY or --key PARTITION_KEY,SORT_KEY; available attributes: {}", listed(names))
+        })?;
+        KeyFields::resolve(wanted, self.key_separator, names)
     }
 
     /// Whether records are a key and what it holds, and nothing else.
@@ -192,10 +221,10 @@ fn pair(members: &[(&str, &str)], key: &str) -> Result<KeyItem, String> {
     })
 }
 
-fn item(members: &[(&str, &str)], key: &str, value: String) -> Result<Taken, String> {
+fn item(members: &[(&str, &str)], key: &KeyFields, value: String) -> Result<Taken, String> {
     let value = RawJson::from_string(value).map_err(|error| json::fault(&error))?;
     Ok(Taken::Item(KeyItem {
-        key: key_of(members, key)?,
+        key: key.join(|name| key_of(members, name))?,
         value: Some(value),
         ..KeyItem::default()
     }))
@@ -216,7 +245,7 @@ fn key_of(members: &[(&str, &str)], name: &str) -> Result<String, String> {
     }
 }
 
-fn of_row(row: &[(&str, &str)], key: &str) -> Result<Taken, String> {
+fn of_row(row: &[(&str, &str)], key: &KeyFields) -> Result<Taken, String> {
     let mut names = names(row).into_iter();
     if let Some(name) = names.find(|name| !ROW.contains(&name.as_str())) {
         return Err(format!(
@@ -271,23 +300,6 @@ fn names(members: &[(&str, &str)]) -> Vec<String> {
     names.filter_map(|(name, _)| json::unquoted(name)).collect()
 }
 
-/// The column that is the key when nobody named one: `key`, `id` or `_id`, else the first.
-pub(super) fn key_column(names: &[String]) -> String {
-    let called = |wanted: &&str| names.iter().find(|name| name.eq_ignore_ascii_case(wanted));
-    let found = ["key", "id", "_id"].iter().find_map(called);
-    found.or(names.first()).cloned().unwrap_or_default()
-}
-
-fn listed(names: &[String]) -> String {
-    const SHOWN: usize = 12;
-    let shown = names[..names.len().min(SHOWN)].join(", ");
-    match names.len() {
-        0 => "nothing".to_owned(),
-        count if count > SHOWN => format!("{shown}, …"),
-        _ => shown,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
@@ -300,6 +312,7 @@ mod tests {
             format: None,
             framing,
             key,
+            key_separator: '/',
             data_type: DataType::Register,
         }
     }
@@ -433,7 +446,7 @@ mod tests {
             (r#"{"key":"c","error":"not_found"}"#, "c"),
         ] {
             let shape = Shape::Couch {
-                key: "_id".to_owned(),
+                key: KeyFields::single("_id"),
             };
             assert_eq!(shape.take(row), Ok(Taken::PassedOver(name.to_owned())));
         }

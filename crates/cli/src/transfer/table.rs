@@ -1,237 +1,255 @@
 //! Rows of CSV and TSV as JSON objects: a member for each column.
+//!
+//! Conventions that no option specifies are detected in a sample from the start of the file.
 
-use std::collections::VecDeque;
-use std::io::{self, Read};
+use std::io::BufRead;
 
-use csv::{ErrorKind, Reader, ReaderBuilder, StringRecord};
+use atoll_api::manifest::DataType;
 
 use super::cells::Cells;
-use super::records::{RECORD_BYTES_MAX, Record, Records, unreadable};
+use super::columns::{self, Converter};
+use super::header;
+use super::key::{self, KeyFields};
+use super::records::{Record, Records, Warnings};
+use super::rows::{self, Cell, Dialect, Quoting, Row, Rows};
+use super::source::Origin;
 use crate::failure::Failure;
 use crate::json;
 use crate::wording;
 
 /// Rows still to come.
-pub(crate) struct Table<R> {
-    reader: Reader<Bounded<R>>,
-    header: Vec<String>,
-    /// The column that is never left out.
-    key: String,
-    cells: Cells,
-    row: StringRecord,
+pub(super) struct Table<R> {
+    rows: Rows<R>,
+    columns: Vec<Converter>,
+    options: Cells,
+    /// The quoting of a TSV file, if it was detected and later rows could contradict it.
+    detected: Option<Quoting>,
+    /// The number of cells in the first row, including blank cells.
+    width: usize,
+    warnings: Warnings,
 }
 
-impl<R: Read> Table<R> {
-    /// Reads the header. `key` is the column that was named as such.
-    pub(crate) fn open(
+impl<R: BufRead> Table<R> {
+    /// Reads the header. `sample` is a copy of the first lines of `text`.
+    pub(super) fn open(
         text: R,
+        sample: &str,
         separator: u8,
-        cells: Cells,
-        key: Option<&str>,
+        origin: &Origin,
+        data_type: DataType,
     ) -> Result<Self, Failure> {
-        let reader = ReaderBuilder::new()
-            .delimiter(separator)
-            .has_headers(false)
-            .flexible(true)
-            .from_reader(Bounded::new(text));
+        let (options, mut warnings) = (&origin.cells, Warnings::default());
+        let dialect = detect_dialect(sample, char::from(separator), options, &mut warnings);
+        let (sample, _) = sample_rows(sample, dialect);
         let mut table = Table {
-            reader,
-            header: Vec::new(),
-            key: String::new(),
-            cells,
-            row: StringRecord::new(),
+            rows: Rows::new(text, dialect),
+            columns: Vec::new(),
+            options: options.clone(),
+            detected: (separator == b'\t' && options.quoting.is_none()).then_some(dialect.quoting),
+            width: sample.first().map_or(0, |row| row.cells.len()),
+            warnings,
         };
-        let mut first = table.read()?;
-        if table.row.get(0) == Some("sep=") {
-            // A line that only tells Excel what stands between cells.
-            first = table.read()?;
-        }
-        if first.is_some() {
-            let names = names(&table.row).map_err(Failure::new)?;
-            let mut columns = table.cells.columns.iter();
-            if let Some((name, _)) =
-                columns.find(|(name, one)| one.is_named && !names.contains(name))
-            {
-                return Err(Failure::usage(format!(
-                    "invalid --type: column `{name}` does not exist"
-                )));
+        let has_header = options.names.is_empty() || options.header_line.is_some();
+        let sample = sample.get(usize::from(has_header)..).unwrap_or_default();
+        let mut names: Vec<String> = options
+            .names
+            .iter()
+            .map(|name| name.trim().to_owned())
+            .collect();
+        if has_header {
+            let Some(first) = table.rows.read()? else {
+                return Ok(table);
+            };
+            if names.is_empty() {
+                names = first.words();
+                table.check_header(&first, sample, origin)?;
             }
-            table.key = key.map_or_else(|| super::shape::key_column(&names), str::to_owned);
-            table.header = names;
+        }
+        header::check_names(&names).map_err(invalid_header)?;
+        let keys = match &origin.key {
+            Some(wanted) => KeyFields::resolve(wanted, key::DEFAULT_SEPARATOR, &names)
+                .map_err(invalid_header)?,
+            None => key::default_column(&names),
+        };
+        table.columns = columns::converters(&names, &keys.names, options, &mut table.warnings)?;
+        columns::infer(
+            &mut table.columns,
+            sample,
+            dialect.delimiter,
+            options,
+            &mut table.warnings,
+        );
+        if names.len() == 2 && !super::line::holds_objects(data_type) {
+            for column in &mut table.columns {
+                if !column.is_key && column.name.eq_ignore_ascii_case("value") {
+                    column.name.make_ascii_lowercase();
+                }
+            }
         }
         Ok(table)
     }
 
-    /// The next row that is not empty: the line that it begins in.
-    fn read(&mut self) -> Result<Option<u64>, Failure> {
-        loop {
-            self.reader.get_mut().begin_row();
-            let is_read = self.reader.read_record(&mut self.row);
-            let text = self.reader.get_mut();
-            let is_read = is_read.map_err(|error| unreadable_row(text.line, error))?;
-            let begins_at = self.row.position().map_or(0, csv::Position::byte);
-            let line = text.line_at(begins_at);
-            if text.is_quote_open() && self.row.iter().any(|cell| cell.contains('\n')) {
-                return Err(Failure::new(format!("line {line} has an unclosed quote")));
+    /// A row is certainly the header if it has a name that the user or the collection expects.
+    fn check_header(&mut self, first: &Row, below: &[Row], origin: &Origin) -> Result<(), Failure> {
+        let names = first.words();
+        let keys = origin.key.iter().flat_map(|key| key.split(','));
+        let mut expected = keys.chain(origin.cells.columns.keys().map(String::as_str));
+        if origin.cells.header_line.is_some()
+            || key::usual(&names).is_some()
+            || expected.any(|name| key::find(&names, name).is_some())
+        {
+            return Ok(());
+        }
+        header::check_plausible(first, below).map_err(invalid_header)?;
+        self.warnings.add("header", "", || {
+            format!("Line {} was read as the header row: {}. If the file has no header, name the columns with --columns.", first.line, key::listed(&names))
+        });
+        Ok(())
+    }
+
+    /// Reports a TSV row that another quoting convention would read differently.
+    fn check_quoting(&mut self, row: &Row) -> Result<(), String> {
+        let is_ambiguous = match self.detected {
+            None => return Ok(()),
+            Some(Quoting::Double) => {
+                row.cells.iter().any(|cell| cell.text.contains('\t'))
+                    && row
+                        .raw
+                        .split(['\r', '\n'])
+                        .any(|line| line.split('\t').count() == self.width)
             }
-            if !is_read {
-                return Ok(None);
-            }
-            if !is_empty(self.row.iter()) {
-                return Ok(Some(line));
+            Some(Quoting::None | Quoting::Backslash) => row.cells.len() < self.width,
+        };
+        if is_ambiguous {
+            return Err("the quoting is ambiguous: pass --quoting double if quotes enclose cells, --quoting none if quotes are ordinary text, or --quoting backslash for PostgreSQL's COPY".to_owned());
+        }
+        if self.detected == Some(Quoting::Backslash) {
+            return Ok(());
+        }
+        for Cell { text, is_quoted } in &row.cells {
+            if *is_quoted {
+                self.warnings.add("quotes", "", || {
+                    format!("Line {}: the quotes around a cell were removed. To keep quotes, pass --quoting none.", row.line)
+                });
+            } else if text.contains('\\') && rows::unescape(text).is_some() {
+                self.warnings.add("escapes", "", || {
+                    format!("Line {}: backslashes were kept as text. For PostgreSQL's COPY, pass --quoting backslash.", row.line)
+                });
             }
         }
+        Ok(())
+    }
+
+    /// A row as an object. Cells that are missing at its end are empty: spreadsheets leave them out.
+    fn object(&mut self, row: &Row) -> Result<String, String> {
+        self.check_quoting(row)?;
+        if row.width() > self.columns.len() {
+            return Err(format!(
+                "the row has {}, but the header has {}: quote any text that contains the delimiter, or skip lines above the header with --header-line",
+                wording::counted(row.cells.len() as u64, "cell", "cells"),
+                wording::counted(self.columns.len() as u64, "column", "columns"),
+            ));
+        }
+        let (mut members, empty) = (Vec::new(), Cell::default());
+        for (index, column) in self.columns.iter_mut().enumerate() {
+            let cell = row.cells.get(index).unwrap_or(&empty);
+            if column.is_key && cell.text.eq_ignore_ascii_case("total") {
+                self.warnings.add("total", "", || {
+                    format!(
+                        "Line {} looks like a totals row, and was imported as the key `{}`.",
+                        row.line, cell.text
+                    )
+                });
+            }
+            if let Some(value) = column.json(cell, row.line, &self.options, &mut self.warnings)? {
+                members.push((json::quoted(&column.name), value));
+            }
+        }
+        Ok(json::object(members))
     }
 }
 
-impl<R: Read + Send> Records for Table<R> {
+impl<R: BufRead + Send> Records for Table<R> {
     fn next(&mut self) -> Result<Option<Record>, Failure> {
-        let Some(number) = self.read()? else {
+        let Some(row) = self.rows.read()? else {
             return Ok(None);
         };
-        let text = object(&self.header, &self.row, &self.cells, &self.key);
-        let text = text.map_err(|fault| Failure::new(format!("line {number}: {fault}")))?;
+        let number = row.line;
+        let text = self
+            .object(&row)
+            .map_err(|fault| Failure::new(format!("line {number}: {fault}")))?;
         Ok(Some(Record { number, text }))
     }
-}
 
-fn is_empty<'a>(mut cells: impl Iterator<Item = &'a str>) -> bool {
-    cells.all(|cell| cell.trim().is_empty())
-}
-
-/// The names of columns, each of them once. Lines may end with a separator.
-fn names(header: &StringRecord) -> Result<Vec<String>, String> {
-    let cells: Vec<&str> = header.iter().map(str::trim).collect();
-    let count = cells.iter().rposition(|cell| !cell.is_empty());
-    let mut names: Vec<String> = Vec::new();
-    for (index, name) in cells[..count.map_or(0, |last| last + 1)].iter().enumerate() {
-        let column = index + 1;
-        if name.is_empty() {
-            return Err(format!(
-                "column {column} has no name: the first row must name the columns, without a title above"
-            ));
-        }
-        if names.iter().any(|known| known.as_str() == *name) {
-            return Err(format!(
-                "two columns are called `{name}`: give column {column} another name"
-            ));
-        }
-        names.push((*name).to_owned());
-    }
-    Ok(names)
-}
-
-/// A row as an object. Cells that are missing at its end are empty: spreadsheets leave them out.
-fn object(
-    header: &[String],
-    row: &StringRecord,
-    cells: &Cells,
-    key: &str,
-) -> Result<String, String> {
-    if !is_empty(row.iter().skip(header.len())) {
-        let advice = match header.len() {
-            1 => "remove any lines above the header row",
-            _ => "quote any text that contains the delimiter",
-        };
-        return Err(format!(
-            "the row has {}, but the header has {}: {advice}",
-            wording::counted(row.len() as u64, "cell", "cells"),
-            wording::counted(header.len() as u64, "column", "columns"),
-        ));
-    }
-    let mut members = Vec::new();
-    for (index, name) in header.iter().enumerate() {
-        let cell = cells.json(name, row.get(index).unwrap_or_default())?;
-        let cell = cell.or_else(|| (name == key).then(|| json::quoted("")));
-        members.extend(cell.map(|cell| (json::quoted(name), cell)));
-    }
-    Ok(json::object(
-        members.iter().map(|(name, cell)| (name, cell)),
-    ))
-}
-
-fn unreadable_row(line: u64, error: csv::Error) -> Failure {
-    match error.into_kind() {
-        ErrorKind::Io(error) => unreadable(&format!("line {line}"), &error),
-        kind => Failure::new(format!("line {line} cannot be read: {kind:?}")),
+    fn warnings(&self) -> Vec<String> {
+        self.warnings.messages()
     }
 }
 
-/// What rows are read from. A quote that is never closed would take in all that is left; and the reader of rows
-/// does not know their lines where those end as on Windows, or are empty.
-struct Bounded<R> {
-    text: R,
-    bytes_since_row: usize,
-    is_quote_odd: bool,
-    is_ended: bool,
-    /// Bytes and lines so far.
-    bytes: u64,
-    line: u64,
-    is_in_line: bool,
-    /// Where lines that are not empty begin, and which they are; of those that were read ahead.
-    begins: VecDeque<(u64, u64)>,
+fn detect_dialect(
+    sample: &str,
+    delimiter: char,
+    options: &Cells,
+    warnings: &mut Warnings,
+) -> Dialect {
+    let mut dialect = Dialect {
+        delimiter,
+        quoting: Quoting::None,
+        skips_space: false,
+        first_line: options.header_line.unwrap_or(1),
+    };
+    let (lines, _) = sample_rows(sample, dialect);
+    let first = lines
+        .first()
+        .map(|row| row.cells.as_slice())
+        .unwrap_or_default();
+    dialect.skips_space =
+        first.len() > 1 && first[1..].iter().all(|cell| cell.text.starts_with(' '));
+    dialect.quoting = options.quoting.unwrap_or(Quoting::Double);
+    let is_rectangular = lines
+        .iter()
+        .all(|row| row.cells.len() == first.len() || row.raw.trim_end() == "\\.");
+    if delimiter != '\t' || options.quoting.is_some() || !is_rectangular {
+        return dialect;
+    }
+    let is_valid = |quoting: Quoting| sample_rows(sample, Dialect { quoting, ..dialect }).1;
+    let has_nulls = lines
+        .iter()
+        .flat_map(|row| &row.cells)
+        .any(|cell| cell.text == "\\N");
+    let starts_quoted = first.first().is_some_and(|cell| cell.text.starts_with('"'));
+    let (quoting, finding) = if has_nulls && !starts_quoted && is_valid(Quoting::Backslash) {
+        (
+            Quoting::Backslash,
+            "The file was read as PostgreSQL's text format, with backslash escapes",
+        )
+    } else if is_valid(Quoting::Double) {
+        return dialect;
+    } else {
+        (
+            Quoting::None,
+            "Quotes were read as ordinary text, because some do not enclose a cell",
+        )
+    };
+    warnings.add("dialect", "", || {
+        format!("{finding}. Use --quoting to override.")
+    });
+    Dialect { quoting, ..dialect }
 }
 
-impl<R> Bounded<R> {
-    fn new(text: R) -> Self {
-        Bounded {
-            text,
-            bytes_since_row: 0,
-            is_quote_odd: false,
-            is_ended: false,
-            bytes: 0,
-            line: 1,
-            is_in_line: false,
-            begins: VecDeque::new(),
+/// The rows before the first error, and whether the whole sample is valid.
+fn sample_rows(sample: &str, dialect: Dialect) -> (Vec<Row>, bool) {
+    let (mut reader, mut rows) = (Rows::new(sample.as_bytes(), dialect), Vec::new());
+    loop {
+        match reader.read() {
+            Ok(Some(row)) => rows.push(row),
+            end => return (rows, end.is_ok()),
         }
     }
-
-    fn begin_row(&mut self) {
-        self.bytes_since_row = 0;
-    }
-
-    /// The line of what comes first from this byte on.
-    fn line_at(&mut self, byte: u64) -> u64 {
-        while self.begins.front().is_some_and(|(begin, _)| *begin < byte) {
-            self.begins.pop_front();
-        }
-        self.begins.front().map_or(self.line, |(_, line)| *line)
-    }
-
-    /// At the end: every quote that opens has one that closes.
-    fn is_quote_open(&self) -> bool {
-        self.is_ended && self.is_quote_odd
-    }
-
-    fn pass(&mut self, byte: u8) {
-        match byte {
-            b'\n' | b'\r' => {
-                self.is_in_line = false;
-                self.line += u64::from(byte == b'\n');
-            }
-            _ if !self.is_in_line => {
-                self.is_in_line = true;
-                self.begins.push_back((self.bytes, self.line));
-            }
-            _ => {}
-        }
-        self.is_quote_odd ^= byte == b'"';
-        self.bytes += 1;
-    }
 }
 
-impl<R: Read> Read for Bounded<R> {
-    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        if self.bytes_since_row > RECORD_BYTES_MAX {
-            let fault = "the row is longer than 64 MiB; check for a missing quote";
-            return Err(io::Error::other(fault));
-        }
-        let read = self.text.read(into)?;
-        into[..read].iter().for_each(|byte| self.pass(*byte));
-        self.bytes_since_row += read;
-        self.is_ended = read == 0;
-        Ok(read)
-    }
+fn invalid_header(problem: String) -> Failure {
+    Failure::new(problem).help("name the columns of a file without a header with --columns, or select the header row with --header-line")
 }
 
 #[cfg(test)]
@@ -240,16 +258,15 @@ mod tests {
     use super::*;
 
     fn read(text: &str, are_numbers_read: bool) -> Result<Vec<(u64, String)>, String> {
-        let mut table = Table::open(
-            text.as_bytes(),
-            b';',
-            Cells {
+        let origin = Origin {
+            cells: Cells {
                 are_numbers_read,
                 ..Cells::default()
             },
-            None,
-        )
-        .map_err(|failure| failure.to_string())?;
+            ..Origin::default()
+        };
+        let mut table = Table::open(text.as_bytes(), text, b';', &origin, DataType::Document)
+            .map_err(|failure| failure.to_string())?;
         let mut rows = Vec::new();
         while let Some(row) = table.next().map_err(|failure| failure.to_string())? {
             rows.push((row.number, row.text));
@@ -277,7 +294,7 @@ mod tests {
     #[test]
     fn numbers_are_read_when_asked_for_and_only_where_people_mean_them() {
         let text = "a;b;c;d;e;f;g;h\n007;1e5;1.50;-3;true;+1;TRUE;12345678901234567890123\n";
-        let expected = r#"{"a":"007","b":"1e5","c":1.50,"d":-3,"e":true,"f":"+1","g":"TRUE","h":"12345678901234567890123"}"#;
+        let expected = r#"{"a":"007","b":"1e5","c":1.50,"d":-3,"e":true,"f":"+1","g":true,"h":"12345678901234567890123"}"#;
         assert_eq!(read(text, true).unwrap(), [(2, expected.to_owned())]);
     }
 

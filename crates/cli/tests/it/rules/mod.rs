@@ -5,6 +5,7 @@
     reason = "a test may print what it measured, and fail by panicking"
 )]
 
+mod complete_imports;
 mod constraints;
 mod files;
 mod first_day;

@@ -1,0 +1,283 @@
+//! Splits the write of a large key into parts that each fit the limits of one write.
+//!
+//! Applying all parts in order equals the original write, even after an earlier attempt stopped halfway.
+
+use atoll_api::http::{BatchItem, REQUEST_BYTES_MAX, RawJson, VALUE_BYTES_MAX, mixed_names};
+use atoll_api::manifest::DataType;
+use serde_json::{Map, Value, json};
+
+/// Leaves space for the key and the rest of the request.
+pub(super) const PAYLOAD_BYTES_MAX: usize = REQUEST_BYTES_MAX - (16 << 10);
+/// The store's limit for the path of a Document's field, in which each name takes two extra bytes.
+const PATH_BYTES_MAX: usize = 4096;
+
+/// Parts that set at most `slots_max` fields or elements each. Returns `None` if something indivisible is too large.
+///
+/// A Document's first part has the fields at the JSON pointers `declared`, which can be required or select the home region.
+pub(super) fn split(
+    write: &BatchItem,
+    data_type: DataType,
+    declared: &[String],
+    slots_max: usize,
+) -> Option<Vec<BatchItem>> {
+    let value = write.put.as_ref().or(write.ops.as_ref())?.value().ok()?;
+    let fields = value.as_object()?;
+    let mut packer = Packer {
+        slots_max,
+        bytes_max: VALUE_BYTES_MAX,
+        ..Packer::default()
+    };
+    let (puts, bytes_max) = match data_type {
+        DataType::Document => (packer.document(fields, declared)?, VALUE_BYTES_MAX),
+        DataType::Set | DataType::Map => {
+            packer.operations(fields)?;
+            (0, VALUE_BYTES_MAX)
+        }
+        DataType::Mixed => {
+            packer.mixed(fields)?;
+            (1, PAYLOAD_BYTES_MAX)
+        }
+        DataType::Register | DataType::Counter | DataType::Revisions | DataType::Text => {
+            return None;
+        }
+    };
+    packer.flush();
+    let (count, mut parts) = (packer.parts.len(), Vec::new());
+    for (index, text) in packer.parts.into_iter().enumerate() {
+        if text.len() > bytes_max {
+            return None;
+        }
+        let mut part = BatchItem::default();
+        (part.collection, part.key) = (write.collection.clone(), write.key.clone());
+        (part.expires_after, part.expires_at) = (write.expires_after, write.expires_at);
+        part.delete = write.delete && index + 1 == count;
+        let (change, text) = if index < puts {
+            (&mut part.put, text)
+        } else if data_type == DataType::Document {
+            (&mut part.patch, text)
+        } else if data_type == DataType::Mixed {
+            (&mut part.patch, format!("{{\"append\":{text}}}"))
+        } else {
+            (&mut part.ops, text)
+        };
+        *change = Some(RawJson::from_string(text).ok()?);
+        parts.push(part);
+    }
+    (count > 0).then_some(parts)
+}
+
+/// Distributes values among JSON objects of bounded size.
+#[derive(Default)]
+struct Packer {
+    parts: Vec<String>,
+    current: Value,
+    /// Upper bounds for what `current` adds.
+    slots: usize,
+    bytes: usize,
+    slots_max: usize,
+    bytes_max: usize,
+    /// Whether each part repeats the previous part.
+    is_cumulative: bool,
+}
+
+type Leaf<'a> = (Vec<&'a str>, &'a Value);
+
+impl Packer {
+    /// Returns the number of leading parts that are PUTs. The other parts are merge patches.
+    fn document(&mut self, fields: &Map<String, Value>, declared: &[String]) -> Option<usize> {
+        let mut leaves = Vec::new();
+        collect_leaves(fields, &[], &mut leaves)?;
+        self.is_cumulative = true;
+        for pointer in declared {
+            let names: Vec<String> = pointer
+                .split('/')
+                .skip(1)
+                .map(|name| name.replace("~1", "/").replace("~0", "~"))
+                .collect();
+            let names: Vec<&str> = names.iter().map(String::as_str).collect();
+            if let Some(index) = leaves.iter().position(|(path, _)| path.starts_with(&names)) {
+                let (path, value) = leaves.remove(index);
+                self.set(&path, value);
+            }
+        }
+        // A patch cannot store null. A PUT can, and only the fields that it changes count towards its limit.
+        for (path, value) in leaves.iter().filter(|(_, value)| value.is_null()) {
+            self.set(path, value);
+            if self
+                .parts
+                .last()
+                .is_some_and(|part| part.len() > VALUE_BYTES_MAX)
+            {
+                return None;
+            }
+        }
+        self.is_cumulative = false;
+        let puts = self.parts.len() + 1;
+        if puts > 1 {
+            self.flush();
+        }
+        for (path, value) in leaves.iter().filter(|(_, value)| !value.is_null()) {
+            self.set(path, value);
+        }
+        Some(puts)
+    }
+
+    fn mixed(&mut self, content: &Map<String, Value>) -> Option<()> {
+        let (kind, value) = content.iter().next().filter(|_| content.len() == 1)?;
+        // Each append scans the key, and has no limit on elements, so fewer parts are faster.
+        self.slots_max *= 8;
+        self.bytes_max *= 4;
+        match kind.as_str() {
+            "string" => {
+                // JSON can take six bytes for each byte of a binary string.
+                let bytes = mixed_names::bytes(value.as_str()?);
+                for chunk in bytes.chunks(VALUE_BYTES_MAX) {
+                    self.parts
+                        .push(json!({ "string": mixed_names::text(chunk) }).to_string());
+                }
+                (bytes.len() <= atoll_api::http::MIXED_VALUE_BYTES_MAX).then_some(())
+            }
+            "stream" => {
+                self.extend(&["stream", "entries"], value.get("entries")?.as_array()?);
+                if let Some(last_id) = value.get("lastId") {
+                    self.current["stream"]["lastId"] = last_id.clone();
+                }
+                Some(())
+            }
+            _ => self.operations(content),
+        }
+    }
+
+    /// Splits `{name: [element, …]}` and `{name: {field: value}}`, in order.
+    fn operations(&mut self, operations: &Map<String, Value>) -> Option<()> {
+        for (name, argument) in operations {
+            if let Value::Array(elements) = argument {
+                self.extend(&[name.as_str()], elements);
+                continue;
+            }
+            for (field, value) in argument.as_object()? {
+                let path = [name.as_str(), field.as_str()];
+                match value {
+                    Value::Array(elements) if name == "add" => self.extend(&path, elements),
+                    _ => self.set(&path, value),
+                }
+            }
+        }
+        Some(())
+    }
+
+    fn set(&mut self, path: &[&str], value: &Value) {
+        self.reserve(path, value).clone_from(value);
+    }
+
+    fn extend(&mut self, path: &[&str], elements: &[Value]) {
+        for element in elements {
+            match self.reserve(path, element) {
+                Value::Array(array) => array.push(element.clone()),
+                empty => *empty = Value::Array(vec![element.clone()]),
+            }
+        }
+    }
+
+    /// The place at `path`, in a part that has space for `value`.
+    fn reserve(&mut self, path: &[&str], value: &Value) -> &mut Value {
+        let names: usize = path
+            .iter()
+            .map(|name| crate::json::quoted(name).len() + 5)
+            .sum();
+        let bytes = names + value.to_string().len();
+        if self.slots + path.len() > self.slots_max || self.bytes + bytes > self.bytes_max {
+            self.flush();
+        }
+        self.slots += path.len();
+        self.bytes += bytes;
+        let mut place = &mut self.current;
+        for name in path {
+            place = &mut place[*name];
+        }
+        place
+    }
+
+    fn flush(&mut self) {
+        if self.slots > 0 {
+            self.parts.push(self.current.to_string());
+        }
+        (self.slots, self.bytes) = (0, 0);
+        if !self.is_cumulative {
+            self.current = Value::Null;
+        }
+    }
+}
+
+/// Returns `None` if a path is too long, so that no part replaces a Document that cannot be completed.
+fn collect_leaves<'a>(
+    fields: &'a Map<String, Value>,
+    parent: &[&'a str],
+    leaves: &mut Vec<Leaf<'a>>,
+) -> Option<()> {
+    for (name, value) in fields {
+        let mut path = parent.to_vec();
+        path.push(name.as_str());
+        if path.iter().map(|name| name.len() + 2).sum::<usize>() > PATH_BYTES_MAX {
+            return None;
+        }
+        match value {
+            Value::Object(inner) if !inner.is_empty() => collect_leaves(inner, &path, leaves)?,
+            _ => leaves.push((path, value)),
+        }
+    }
+    Some(())
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
+    use super::*;
+
+    fn parts(data_type: DataType, value: &Value, slots_max: usize) -> Option<Vec<String>> {
+        let mut write = BatchItem::default();
+        write.put = Some(RawJson::try_from(value).unwrap());
+        let show = |part: &BatchItem| {
+            serde_json::to_string(part)
+                .unwrap()
+                .replace("\"collection\":\"\",", "")
+        };
+        Some(
+            split(&write, data_type, &["/d".to_owned()], slots_max)?
+                .iter()
+                .map(show)
+                .collect(),
+        )
+    }
+
+    #[test]
+    fn nulls_are_never_sent_in_a_patch() {
+        let document = json!({"a": {"b": 1, "c": null}, "d": null, "e": {}, "f": [null]});
+        let expected = [
+            r#"{"put":{"d":null}}"#,
+            r#"{"put":{"d":null,"a":{"c":null}}}"#,
+            r#"{"patch":{"e":{},"f":[null]}}"#,
+            r#"{"patch":{"a":{"b":1}}}"#,
+        ];
+        assert_eq!(parts(DataType::Document, &document, 2).unwrap(), expected);
+    }
+
+    #[test]
+    fn a_redis_list_is_replaced_and_then_extended() {
+        let list = json!({"list": [1, 2, 3, 4, 5, 6, 7, 8, 9]});
+        let expected = [
+            r#"{"put":{"list":[1,2,3,4,5,6,7,8]}}"#,
+            r#"{"patch":{"append":{"list":[9]}}}"#,
+        ];
+        assert_eq!(parts(DataType::Mixed, &list, 1).unwrap(), expected);
+    }
+
+    #[test]
+    fn a_document_with_an_oversized_field_has_no_parts() {
+        let long = "x".repeat(VALUE_BYTES_MAX);
+        let name = &long[..PATH_BYTES_MAX];
+        for document in [json!({"a": 1, "b": long}), json!({"a": 1, name: 2})] {
+            assert_eq!(parts(DataType::Document, &document, 1), None);
+        }
+    }
+}

@@ -1,0 +1,134 @@
+//! A successful import leaves every record in the collection, whatever its size and whatever happened since an earlier attempt.
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use crate::support::played::{Store, manifest};
+
+#[tokio::test]
+async fn an_import_skips_only_records_that_are_still_stored() {
+    let store = Store::start(&manifest(&[("stock", "type: Register")])).await;
+    let path = store.dev.directory.path().join("stock.csv");
+    let import = ["import", "stock", path.to_str().unwrap()];
+    let interrupt = || {
+        fs::write(&path, "id,value\na,1\na,2\nb,3\nc,4,5\n").unwrap();
+        assert_eq!(store.dev.refused(&import).0, 1);
+        fs::write(&path, "id,value\na,1\na,2\nb,3\nc,4\n").unwrap();
+    };
+    for (between, skipped) in [
+        ("get stock a", 4),
+        ("delete stock --prefix b", 0),
+        ("drop stock --keep-declared --yes", 0),
+    ] {
+        interrupt();
+        store.atoll(between);
+        assert_eq!(store.dev.json(&import)["skipped"], skipped, "{between}");
+        assert_eq!(store.atoll("export stock").lines().count(), 3, "{between}");
+    }
+    interrupt();
+    store.atoll("put stock b 9");
+    let (_, error) = store.dev.refused(&import);
+    assert!(
+        error.contains("key `b` has changed") && error.contains("--from-line 5"),
+        "{error}"
+    );
+    assert_eq!(store.atoll("get stock b"), "9\n");
+
+    // An export that was interrupted before the drop.
+    let source =
+        json!({"store": store.dev.json(&["region", "list"])["store"], "collection": "stock"});
+    fs::write(
+        path.with_file_name("out.part.atoll-progress"),
+        source.to_string(),
+    )
+    .unwrap();
+    fs::write(
+        path.with_file_name("out.part"),
+        "{\"key\":\"dropped\",\"value\":1}\n",
+    )
+    .unwrap();
+    let out = path.with_file_name("out");
+    let exported = store.dev.json(&["export", "stock", out.to_str().unwrap()]);
+    assert_eq!([&exported["kept"], &exported["written"]], [0, 3]);
+}
+
+#[tokio::test]
+async fn keys_beyond_the_limits_of_one_write_are_imported_in_parts() {
+    let store = Store::start(&manifest(&[
+        ("sets", "type: Set"),
+        ("maps", "type: Map"),
+        (
+            "documents",
+            "type: Document, fields: [{path: /z/owner, required: true}]",
+        ),
+    ]))
+    .await;
+    let (numbers, long) = (Vec::from_iter(0..10_500), "x".repeat(600_000));
+    let map = json!({"a": long, "b": long, "n": 7, "s": [1]});
+    let document = json!({"a": long, "b": long, "z": {"none": null, "owner": "ann"}});
+    for (collection, line) in [
+        ("sets", json!({"key": "k", "value": numbers})),
+        (
+            "maps",
+            json!({"key": "k", "value": map, "fieldTypes": {"n": "Counter", "s": "Set"}}),
+        ),
+        ("documents", json!({"key": "k", "value": document})),
+    ] {
+        let path = store.dev.directory.path().join("large.ndjson");
+        fs::write(&path, line.to_string()).unwrap();
+        for _ in 0..2 {
+            let told = store.atoll(&format!("import {collection} {}", path.display()));
+            assert_eq!(told, "1 key written\n");
+        }
+        let exported: Value =
+            serde_json::from_str(&store.atoll(&format!("export {collection}"))).unwrap();
+        assert!(exported == line, "{collection} differs");
+    }
+}
+
+#[tokio::test]
+async fn a_patch_appends_to_a_mixed_key_of_the_same_kind() {
+    let store = Store::start(&manifest(&[("cache", "type: Mixed")])).await;
+    let entry = |id: &str| json!({"id": id, "fields": ["a", "b"]});
+    for (kind, first, second, expected) in [
+        ("string", json!("b"), json!("a"), json!("ba")),
+        (
+            "stream",
+            json!({"entries": [entry("1-0")]}),
+            json!({"entries": [entry("2-0")], "lastId": "3-0"}),
+            json!({"entries": [entry("1-0"), entry("2-0")], "lastId": "3-0"}),
+        ),
+        (
+            "list",
+            json!(["c"]),
+            json!(["b", "a"]),
+            json!(["c", "b", "a"]),
+        ),
+        (
+            "hash",
+            json!({"a": "1"}),
+            json!({"b": "2"}),
+            json!({"a": "1", "b": "2"}),
+        ),
+    ] {
+        let operations = [first, second].map(
+            |part| json!({"collection": "cache", "key": kind, "patch": {"append": {kind: part}}}),
+        );
+        store
+            .ok(&format!(
+                "eu POST /v1/batch {}",
+                json!({"operations": operations})
+            ))
+            .await;
+        store.play("settle").await;
+        assert_eq!(
+            store.ok(&format!("ap GET cache/keys/{kind}")).await,
+            json!({kind: expected})
+        );
+    }
+    let rejected = store
+        .ask(r#"eu PATCH cache/keys/list {"append":{"set":["a"]}}"#)
+        .await;
+    assert_eq!(rejected.body["reason"], "TypeMismatch");
+}
