@@ -45,6 +45,10 @@ def change_redis_keys(node: Node, number: int) -> None:
     redis(node, "SET two-kinds text" if number == 1 else "SADD two-kinds member")
 
 
+def add_fractions(node: Node, _number: int) -> None:
+    redis(node, "INCRBYFLOAT spent 0.5", "EXPIRE spent 172800", "ZINCRBY ranking 0.1 a", "APPEND trail x")
+
+
 def delete_large_list(eu: Node, _us: Node) -> None:
     redis(eu, "RPUSH queue " + " ".join(map(str, range(1100))), "DEL queue")
     redis(eu, "RPUSH queue a d", "LINSERT queue AFTER a b", "LINSERT queue AFTER b c")
@@ -177,6 +181,7 @@ FEATURES = [
     Feature(10, [{"name": "imported", "type": "Mixed"}], append_to_list),
     Feature(10, connected=log_in),
     Feature(10, connected=delete_large_list),
+    Feature(10, partitioned=add_fractions),
     Feature(10, connected=append_to_stream),
 ]
 

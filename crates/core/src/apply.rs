@@ -7,9 +7,11 @@ mod bulk;
 
 use crate::conflict::{self, Seen};
 use crate::content::{Class, Content};
-use crate::counter::{Discount, Floor, Position};
+use crate::counter::{Discount, Floor, Fraction, Position};
+use crate::deleted_fields;
 use crate::entry::{Entry, Operation, SlotWrite};
 use crate::ids::Dot;
+use crate::lifetime::{self, Life};
 use crate::path::Path;
 use crate::provenance::Provenance;
 use crate::slot::{ConflictMark, Slot, Superseded, Version};
@@ -34,6 +36,7 @@ pub fn apply<S: WriteState>(state: &mut S, entry: &Entry) -> Result<Effects, S::
         let write = EntryWrite { entry, operation };
         effects.conflicts += write.apply(state, &mut index)?;
     }
+    deleted_fields::count(state, entry)?;
     Ok(effects)
 }
 
@@ -46,7 +49,12 @@ pub fn discount<S: WriteState>(state: &mut S, entry: &Entry) -> Result<(), S::Er
     let mut index = 0;
     for operation in &entry.operations {
         for write in operation.writes.stream() {
-            let SlotWrite::Add { path, delta } = &*write else {
+            let SlotWrite::Add {
+                path,
+                delta,
+                fraction,
+            } = &*write
+            else {
                 continue;
             };
             index += 1;
@@ -66,6 +74,7 @@ pub fn discount<S: WriteState>(state: &mut S, entry: &Entry) -> Result<(), S::Er
                     index,
                 },
                 delta: *delta,
+                fraction: *fraction,
             });
             state.put_slot(&at, slot);
         }
@@ -121,13 +130,15 @@ impl EntryWrite<'_> {
             SlotWrite::Mark { .. } => self.mark(state, &at, self.version(write))?,
             SlotWrite::Drop { .. } => self.drop_covered(state, &at)?,
             SlotWrite::DropElements { .. } => self.drop_elements(state, &at)?,
-            SlotWrite::Add { delta, .. } => {
+            SlotWrite::Add {
+                delta, fraction, ..
+            } => {
                 *index += 1;
                 let position = Position {
                     seq: self.entry.version_dot().seq,
                     index: *index,
                 };
-                self.count(state, &at, position, *delta)?;
+                self.count(state, &at, position, *delta, *fraction)?;
             }
             SlotWrite::Reset { floors, .. } => self.reset(state, &at, floors)?,
             SlotWrite::Sweep { tombstones, .. } => self.sweep(state, &at, tombstones)?,
@@ -173,12 +184,28 @@ impl EntryWrite<'_> {
                 births: births.clone(),
                 keeps: keeps.clone(),
                 retracted: None,
+                life: None,
+                is_derived: self.operation.merging.is_derived,
+                deletes: 0,
                 expires,
             };
             (content.clone(), *creates, provenance)
         } else {
+            let lifetime = self
+                .operation
+                .merging
+                .lifetime
+                .filter(|_| write.path().is_root());
+            let seen = || expires.map(|_| self.context().clone()).unwrap_or_default();
             let provenance = Provenance {
                 expires,
+                written: lifetime.and(self.entry.written),
+                life: lifetime.map(|lifetime| {
+                    Box::new(Life {
+                        lifetime,
+                        seen: seen(),
+                    })
+                }),
                 ..Provenance::default()
             };
             (Content::Object, false, provenance)
@@ -307,7 +334,8 @@ impl EntryWrite<'_> {
         version: Version,
     ) -> Result<(), S::Error> {
         let mut slot = state.slot(at)?;
-        slot.siblings.retain(|v| !self.has_seen(v.dot));
+        slot.siblings
+            .retain(|v| !self.has_seen(v.dot) || lifetime::spares(&version, v));
         slot.insert(version);
         state.put_slot(at, slot);
         Ok(())
@@ -326,6 +354,7 @@ impl EntryWrite<'_> {
         at: &SlotName,
         position: Position,
         delta: i64,
+        fraction: Fraction,
     ) -> Result<(), S::Error> {
         let mut slot = state.slot(at)?;
         if self.entry.level >= Level::COUNTER_GC {
@@ -333,6 +362,8 @@ impl EntryWrite<'_> {
         }
         slot.counter
             .add(self.entry.version_dot().replica, position, delta);
+        slot.counter
+            .add_fraction(self.entry.version_dot().replica, fraction);
         state.put_slot(at, slot);
         Ok(())
     }

@@ -9,6 +9,46 @@ pub mod gc;
 
 use crate::ids::ReplicaId;
 
+/// An amount that is counted beside the integers, in units of 10^-24. Integer arithmetic makes a sum independent of
+/// its order. Sums wrap, so the difference between a total and its floor stays exact.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
+pub struct Fraction(pub i128);
+
+impl Fraction {
+    /// The fraction of an integer.
+    pub const ZERO: Fraction = Fraction(0);
+    /// The number of decimal places.
+    pub const PLACES: usize = 24;
+    /// The number of units in 1.
+    pub const SCALE: i128 = 10_i128.pow(24);
+
+    /// The stored form: 16 bytes in little-endian order, or none for zero.
+    #[must_use]
+    pub fn to_bytes(self) -> Vec<u8> {
+        match self.0 {
+            0 => Vec::new(),
+            units => units.to_le_bytes().to_vec(),
+        }
+    }
+
+    /// Returns `None` if the length is wrong.
+    #[must_use]
+    pub fn from_bytes(bytes: &[u8]) -> Option<Fraction> {
+        match bytes {
+            [] => Some(Fraction::ZERO),
+            _ => Some(Fraction(i128::from_le_bytes(bytes.try_into().ok()?))),
+        }
+    }
+
+    pub(crate) fn plus(self, other: Fraction) -> Fraction {
+        Fraction(self.0.wrapping_add(other.0))
+    }
+
+    fn minus(self, other: Fraction) -> Fraction {
+        Fraction(self.0.wrapping_sub(other.0))
+    }
+}
+
 /// Where in an origin's sequence a contribution lies: its entry and the addition within it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Position {
@@ -27,6 +67,8 @@ pub struct Floor {
     pub position: Position,
     /// The origin's sum up to there.
     pub total: i128,
+    /// The sum of its fractions up to there.
+    pub fraction: Fraction,
 }
 
 /// The contributions of one origin.
@@ -42,6 +84,10 @@ pub struct Contribution {
     pub floor: Position,
     /// The sum up to the floor.
     pub floor_total: i128,
+    /// The sum of all its fractions.
+    pub fraction: Fraction,
+    /// The sum of its fractions up to the floor.
+    pub floor_fraction: Fraction,
 }
 
 /// An addition that is in its origin's sum and does not count: its entry repeats another one
@@ -54,9 +100,15 @@ pub struct Discount {
     pub position: Position,
     /// What was added.
     pub delta: i64,
+    /// The fraction that was added.
+    pub fraction: Fraction,
 }
 
 impl Discount {
+    pub(crate) fn is_zero(&self) -> bool {
+        self.delta == 0 && self.fraction == Fraction::ZERO
+    }
+
     fn rank(&self) -> (ReplicaId, Position) {
         (self.replica, self.position)
     }
@@ -94,6 +146,23 @@ impl Counter {
         sums.sum::<i128>() - repeated.sum::<i128>()
     }
 
+    /// The same for the fractions, which [`Counter::value`] does not include.
+    #[must_use]
+    pub fn fraction(&self) -> Fraction {
+        let sum = self.contributions.iter().fold(Fraction::ZERO, |sum, c| {
+            sum.plus(c.fraction).minus(c.floor_fraction)
+        });
+        self.discounts
+            .iter()
+            .fold(sum, |sum, d| sum.minus(d.fraction))
+    }
+
+    /// Completes the contribution that [`Counter::add`] has just added.
+    pub(crate) fn add_fraction(&mut self, replica: ReplicaId, fraction: Fraction) {
+        let c = self.of(replica);
+        c.fraction = c.fraction.plus(fraction);
+    }
+
     /// Adds a contribution. Each is added once: entries die at the vector when they come again.
     pub fn add(&mut self, replica: ReplicaId, position: Position, delta: i64) {
         let c = self.of(replica);
@@ -108,6 +177,7 @@ impl Counter {
             if floor.position > c.floor {
                 c.floor = floor.position;
                 c.floor_total = floor.total;
+                c.floor_fraction = floor.fraction;
             }
             let is_left = |d: &Discount| d.replica != floor.replica || d.position > floor.position;
             self.discounts.retain(is_left);
@@ -121,7 +191,7 @@ impl Counter {
             .discounts
             .binary_search_by_key(&discount.rank(), Discount::rank);
         if let Err(at) = at
-            && discount.delta != 0
+            && !discount.is_zero()
             && discount.position > self.of(discount.replica).floor
         {
             self.discounts.insert(at, discount);
@@ -136,6 +206,7 @@ impl Counter {
             replica: c.replica,
             position: c.position,
             total: c.total,
+            fraction: c.fraction,
         })
         .collect()
     }
@@ -151,6 +222,8 @@ impl Counter {
                 total: 0,
                 floor: zero,
                 floor_total: 0,
+                fraction: Fraction::ZERO,
+                floor_fraction: Fraction::ZERO,
             };
             all.insert(at, fresh);
         }

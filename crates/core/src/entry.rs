@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use crate::agreement::Statement;
 use crate::content::{Content, Value};
-use crate::counter::Floor;
+use crate::counter::{Floor, Fraction};
 use crate::drops::Dropping;
 use crate::generated::Generated;
 use crate::hlc::Timestamp;
@@ -16,6 +16,7 @@ use crate::home::Declaration;
 use crate::idempotency::Idempotency;
 use crate::ids::{CollectionName, Dot, Key, RegionName, ReplicaId};
 use crate::level::Level;
+use crate::lifetime::Lifetime;
 use crate::member::MemberChange;
 use crate::path::Path;
 use crate::provenance::{Births, Keeps, Lineage};
@@ -89,8 +90,21 @@ pub struct Operation {
     pub lineage: Option<Arc<Lineage>>,
     /// When what it puts at the root [expires](crate::expiry); from level 7 on.
     pub expires: Option<u64>,
+    /// How it merges with concurrent operations.
+    pub merging: Merging,
     /// The slots it writes.
     pub writes: SlotWrites,
+}
+
+/// What an operation's origin decided about concurrent operations. Below level 10, this is always the default.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Merging {
+    /// The lifetime to which its root mark belongs.
+    pub lifetime: Option<Lifetime>,
+    /// Its values were computed from stored ones, so they conflict even with equal values.
+    pub is_derived: bool,
+    /// Its deletes are [counted](crate::deleted_fields) in the fields that they hide.
+    pub counts_deletes: bool,
 }
 
 /// A change of one slot.
@@ -132,6 +146,8 @@ pub enum SlotWrite {
         path: Path,
         /// By how much.
         delta: i64,
+        /// Added beside `delta`; from level 10 on.
+        fraction: Fraction,
     },
     /// Forgets what a counter's reset had seen.
     Reset {
@@ -538,6 +554,7 @@ mod tests {
             context: None,
             writes: writes.split(' ').map(write).collect(),
             lineage: None,
+            merging: Default::default(),
             expires: None,
         }
     }

@@ -6,12 +6,13 @@
 use std::cell::Cell;
 use std::sync::Arc;
 
-use crate::entry::{Entry, Operation};
+use crate::entry::{Entry, Merging, Operation};
 use crate::expiry;
 use crate::extent::Extent;
 use crate::field;
 use crate::intent::{self, Action, Intent, Precondition, Rejection};
 use crate::level::Level;
+use crate::lifetime;
 use crate::path::{PATH_BYTES_MAX, Path};
 use crate::state::{ReadState, SlotName};
 use crate::types;
@@ -67,6 +68,11 @@ pub fn expand<S: ReadState>(
     })?;
     field::free_guarded(&keyed, &mut writes)?;
     let expires = expiry::decide(&keyed, intent, &mut writes)?;
+    let merging = Merging {
+        lifetime: lifetime::decide(&keyed, intent, &mut writes)?,
+        is_derived: intent.is_derived,
+        counts_deletes: false,
+    };
     // What was put there in several writes can be taken away in one.
     if writes
         .iter()
@@ -92,6 +98,7 @@ pub fn expand<S: ReadState>(
         lineage: types::lineage(&keyed, &writes)?.map(Arc::new),
         context,
         expires,
+        merging,
         writes: writes.into(),
     };
     field::check_values(lens.spec, &operation)?;

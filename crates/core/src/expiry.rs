@@ -6,16 +6,18 @@
 pub mod parts;
 
 use crate::collection::DataType;
-use crate::content::Content;
+use crate::content::{Class, Content};
 use crate::entry::{Entry, Operation, SlotWrite};
 use crate::ids::{Dot, ReplicaId};
 use crate::intent::{Action, Intent, Refusal, Rejection};
 use crate::level::Level;
+use crate::lifetime::Lifetime;
 use crate::path::Path;
 use crate::returning;
-use crate::slot::Slot;
+use crate::slot::{Slot, Version};
 use crate::state::{ReadState, SlotName};
 use crate::types;
+use crate::version_vector::VersionVector;
 use crate::writer::{Failure, Keyed};
 
 /// The longest life: 100 years.
@@ -45,15 +47,16 @@ impl Slot {
     /// When the key of this root expires; `None` when it stays, or is not there.
     #[must_use]
     pub fn expires(&self) -> Option<Expires> {
-        let mut longest = None;
+        self.siblings.iter().find_map(Version::expires)?;
         let is_hidden = !self.has_live_sibling() && self.is_soft_deleted();
-        for version in (self.current()).filter(|version| is_hidden || version.content.is_live()) {
-            longest = longest.max(Some(Expires {
-                at: version.provenance.expires?,
-                origin: version.dot.replica,
-            }));
-        }
-        longest
+        let versions = || {
+            self.current()
+                .filter(move |version| is_hidden || version.content.is_live())
+        };
+        let longest = versions().filter_map(Version::expires).max()?;
+        versions()
+            .all(|version| version.expires().is_some() || version.yields_to(longest))
+            .then_some(longest)
     }
 }
 
@@ -72,9 +75,22 @@ pub fn of_key(slots: &[(Path, Slot)]) -> Option<u64> {
     Some(root.expires()?.at)
 }
 
-/// Empties the slots of a key whose time has come. The clock is only asked about keys that expire.
+/// Empties the slots of a key whose time has come, and hides an [outlived](crate::lifetime) part. The clock is only asked about
+/// keys that expire.
 pub fn hide(slots: &mut Vec<(Path, Slot)>, now_ms: impl FnOnce() -> u64) {
-    if of_key(slots).is_some_and(|at| at <= now_ms()) {
+    let first = slots.first();
+    let Some((_, root)) =
+        first.filter(|(path, root)| path.is_root() && root.next_expiry().is_some())
+    else {
+        return;
+    };
+    let now_ms = now_ms();
+    if let Some(outlived) = root.outlived(now_ms) {
+        for (path, slot) in &mut *slots {
+            outlived.hide(path, slot);
+        }
+    }
+    if of_key(slots).is_some_and(|at| at <= now_ms) {
         slots.clear();
     }
 }
@@ -163,7 +179,7 @@ pub fn make_way<S: ReadState>(
 
 /// A Counter, Set or Map that never had an expiry has no mark, so that it costs nothing. Where a write without a mark meets one
 /// that gives the key its first expiry, the origin of either answers with this mark, which lets the key stay. `operation` is not
-/// applied yet.
+/// applied yet, and `applied` is the region's vector.
 ///
 /// # Errors
 /// When the state cannot be read.
@@ -171,6 +187,7 @@ pub fn objection<S: ReadState>(
     state: &S,
     entry: &Entry,
     operation: &Operation,
+    applied: &VersionVector,
     may_object: impl Fn(Dot) -> bool,
 ) -> Result<Option<Operation>, S::Error> {
     let at = operation.slot(&Path::root());
@@ -194,13 +211,32 @@ pub fn objection<S: ReadState>(
         let mut marks = root.siblings.iter();
         !operation.deletes() && root.expires().is_some() && marks.any(|mark| is_unseen(mark.dot))
     };
-    Ok(objects.then(|| at.operation(vec![SlotWrite::Mark { path: Path::root() }])))
+    if !objects {
+        return Ok(None);
+    }
+    let mut objection = at.operation(vec![SlotWrite::Mark { path: Path::root() }]);
+    // A key that was created with its expiry is another lifetime, whose marks the objection must not replace.
+    objection.context = if operation.writes.stream().any(|write| write.sets_expiry()) {
+        operation
+            .merging
+            .lifetime
+            .is_some_and(Lifetime::is_recorded)
+            .then(|| applied.clone())
+    } else {
+        let mut marks = root.siblings.iter();
+        marks
+            .all(|mark| mark.lifetime().is_some_and(Lifetime::is_recorded))
+            .then(|| context.clone())
+    };
+    objection.merging.lifetime = objection.context.is_some().then_some(Lifetime::UNRECORDED);
+    Ok(Some(objection))
 }
 
 /// The same for an operation that returns: it gets the mark itself, if the key was given an expiry meanwhile.
 pub(crate) fn keep_staying<S: ReadState>(
     state: &S,
     operation: &mut Operation,
+    level: Level,
 ) -> Result<(), S::Error> {
     let is_at_root = |write: &SlotWrite| {
         write.changes_root()
@@ -216,6 +252,7 @@ pub(crate) fn keep_staying<S: ReadState>(
         && (state.slot(&operation.slot(&Path::root()))?.expires()).is_some()
     {
         (operation.writes).insert(0, SlotWrite::Mark { path: Path::root() });
+        operation.merging.lifetime = (level >= Level::LIFETIMES).then_some(Lifetime::UNRECORDED);
     }
     Ok(())
 }
@@ -261,9 +298,10 @@ pub(crate) fn decide<S: ReadState>(
     }
     // An operation repeats what the key's marks say, or a concurrent delete would take that away.
     let repeats = || {
-        keyed
-            .slot(&Path::root())
-            .map(|root| root.has_live_sibling())
+        keyed.slot(&Path::root()).map(|root| {
+            root.has_live_sibling()
+                || (!spec.rules.has_minimum && follows_sweep(keyed.entry, &root))
+        })
     };
     if has_marks && (said.is_some() || (is_everywhere && !writes.is_empty() && repeats()?)) {
         writes.insert(0, SlotWrite::Mark { path: Path::root() });
@@ -280,4 +318,14 @@ pub(crate) fn decide<S: ReadState>(
             .expires()
             .map(|expires| expires.at),
     })
+}
+
+/// Whether the previous entry has removed the key. The new key then needs a mark, to be told apart from the old one.
+fn follows_sweep(entry: &Entry, root: &Slot) -> bool {
+    let previous = Dot::new(entry.dot.replica, entry.dot.seq.saturating_sub(1));
+    entry.level >= Level::LIFETIMES
+        && root
+            .history
+            .iter()
+            .any(|end| end.class == Class::Swept && end.last == previous)
 }

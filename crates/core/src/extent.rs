@@ -10,7 +10,8 @@ use std::cell::Cell;
 
 pub(crate) use self::removals::Removals;
 use crate::content::Content;
-use crate::entry::{Entry, Operation, SlotWrite};
+use crate::counter::Fraction;
+use crate::entry::{Entry, Merging, Operation, SlotWrite};
 use crate::path::Path;
 use crate::rejection::Rejection;
 use crate::slot::{Slot, Version};
@@ -135,10 +136,12 @@ pub(crate) fn size(operation: &Operation) -> usize {
         context,
         lineage,
         expires: _,
+        merging,
         writes,
     } = operation;
     let context = context.as_ref().map_or(0, |seen| seen.iter().count());
     let lineage = lineage.as_ref().map_or(0, |l| 2 + l.known.len());
+    let merging = 2 * usize::from(*merging != Merging::default());
     let names = collection.as_str().len() + key.as_bytes().len();
     let writes = writes.iter().map(|write| {
         let said = match write {
@@ -146,15 +149,18 @@ pub(crate) fn size(operation: &Operation) -> usize {
                 content: Content::Value(value),
                 ..
             } => value.data.len() + value.media.as_ref().map_or(0, |media| media.len()),
-            SlotWrite::Reset { floors, .. } => floors.len() * FLOOR_BYTES,
+            SlotWrite::Reset { floors, .. } => floors
+                .iter()
+                .map(|floor| FLOOR_BYTES + fraction_bytes(floor.fraction))
+                .sum(),
+            SlotWrite::Add { fraction, .. } => fraction_bytes(*fraction),
             SlotWrite::Assign { .. }
             | SlotWrite::Mark { .. }
             | SlotWrite::Drop { .. }
             | SlotWrite::DropElements { .. }
             | SlotWrite::Sweep { .. }
             | SlotWrite::Collect { .. }
-            | SlotWrite::Retract { .. }
-            | SlotWrite::Add { .. } => 0,
+            | SlotWrite::Retract { .. } => 0,
         };
         let births = match write {
             SlotWrite::Assign { births, .. } => births.iter().count(),
@@ -162,5 +168,9 @@ pub(crate) fn size(operation: &Operation) -> usize {
         };
         FRAMING_BYTES * (1 + births) + write.path().as_bytes().len() + said
     });
-    names + FRAMING_BYTES * (2 + context + lineage) + writes.sum::<usize>()
+    names + FRAMING_BYTES * (2 + context + lineage + merging) + writes.sum::<usize>()
+}
+
+fn fraction_bytes(fraction: Fraction) -> usize {
+    usize::from(fraction != Fraction::ZERO) * (size_of::<Fraction>() + FRAMING_BYTES)
 }

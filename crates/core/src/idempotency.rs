@@ -286,9 +286,11 @@ mod tests {
                 writes: vec![SlotWrite::Add {
                     path: Path::root(),
                     delta: 1,
+                    fraction: Default::default(),
                 }]
                 .into(),
                 lineage: None,
+                merging: Default::default(),
                 expires: None,
             }],
             trace: None,

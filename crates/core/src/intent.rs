@@ -40,6 +40,8 @@ pub struct Intent {
     pub expiry: Option<Expiry>,
     /// What [`Action::check`] read of `action`, or nothing.
     pub parsed: Parsed,
+    /// Whether it is the result of a read-modify-write command. Only apply sets this, so it is never logged.
+    pub is_derived: bool,
 }
 
 /// An action's text as its type has read it, so that the node that checked it need not read it again in apply. It is
@@ -115,6 +117,7 @@ impl Intent {
             context: None,
             expiry: None,
             parsed: Parsed::default(),
+            is_derived: false,
         }
     }
 

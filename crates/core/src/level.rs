@@ -105,6 +105,14 @@ impl Level {
     pub const SIGNED_COOKIES: Level = Level::TENTH;
     /// A write can be conditional on a selector.
     pub const SELECTORS: Level = Level::TENTH;
+    /// Fractional increments add up, and equal results of other read-modify-write commands conflict.
+    pub const READ_MODIFY_WRITES: Level = Level::TENTH;
+    /// An expiry applies to one lifetime of a key.
+    pub const LIFETIMES: Level = Level::TENTH;
+    /// A Redis write restarts its collection's `expiresAfter`.
+    pub const REDIS_RENEWALS: Level = Level::TENTH;
+    /// The fields of a deleted object lose against concurrent writes to the same fields.
+    pub const DELETED_FIELDS: Level = Level::TENTH;
     /// The greatest that this program knows.
     pub const NEWEST: Level = Level::TENTH;
 

@@ -9,6 +9,7 @@ use crate::content::Value;
 use crate::hlc::Timestamp;
 use crate::ids::{Dot, ReplicaId};
 use crate::level::Level;
+use crate::lifetime::Life;
 use crate::merge::changes::Changes;
 use crate::retries::Retracted;
 use crate::version_vector::VersionVector;
@@ -30,6 +31,12 @@ pub struct Provenance {
     pub expires: Option<u64>,
     /// Set once a write has replaced another copy of its request; from level 10 on.
     pub retracted: Option<Retracted>,
+    /// Of a root mark; from level 10 on.
+    pub life: Option<Box<Life>>,
+    /// The value was computed from a stored one; from level 10 on.
+    pub is_derived: bool,
+    /// In a Document: how many [counted deletes](crate::deleted_fields) have seen it; from level 10 on.
+    pub deletes: u32,
 }
 
 /// What a version keeps of those before it; from level 4 on.

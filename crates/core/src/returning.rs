@@ -53,7 +53,7 @@ pub fn carry<S: ReadState>(
             .iter()
             .any(|fork| fork.replica == dot.replica && fork.seq <= dot.seq)
     };
-    let me = entry.dot.replica;
+    let (me, level) = (entry.dot.replica, old.version_level());
     entry.written = Some(written(&old));
     entry.returns = Some(Returned {
         dot: if is_forked(old.version_dot()) {
@@ -87,7 +87,7 @@ pub fn carry<S: ReadState>(
             rename_births(operation, forks, entry.dot, is_forked);
         }
         if entry.level >= Level::EXPIRY_EVERYWHERE {
-            expiry::keep_staying(state, operation)?;
+            expiry::keep_staying(state, operation, level)?;
         }
         for i in 0..operation.writes.len() {
             let at = operation.slot(operation.writes[i].path());
@@ -114,6 +114,9 @@ pub fn carry<S: ReadState>(
             operation.writes.pack();
         }
     }
+    entry
+        .operations
+        .retain(|operation| level < Level::LIFETIMES || !operation.writes.is_empty());
     Ok(entry)
 }
 

@@ -222,7 +222,11 @@ fn give(gifts: &mut Vec<SlotWrite>, from: &str, to: &str, amount: i128) -> i128 
     if delta > 0 {
         let path = Path::root().child(GIFTS).child(from.as_bytes());
         let path = path.child(to.as_bytes());
-        gifts.push(SlotWrite::Add { path, delta });
+        gifts.push(SlotWrite::Add {
+            path,
+            delta,
+            fraction: Default::default(),
+        });
     }
     delta.into()
 }

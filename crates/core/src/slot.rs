@@ -4,6 +4,7 @@
 
 use crate::content::{Class, Content, Value};
 use crate::counter::Counter;
+use crate::deleted_fields::least_deleted;
 use crate::hlc::Timestamp;
 use crate::ids::{Dot, ReplicaId};
 use crate::level::Level;
@@ -132,9 +133,9 @@ impl Slot {
         !self.siblings.is_empty() && !self.has_live_sibling() && !self.is_soft_deleted()
     }
 
-    /// The siblings of the greatest exclusive creation. No policy shows the others.
+    /// The siblings of the greatest exclusive creation that the fewest deletes have seen. No policy shows the others.
     pub fn current(&self) -> impl Iterator<Item = &Version> {
-        current(self.siblings.iter())
+        least_deleted(current(self.siblings.iter()))
     }
 
     /// The siblings that no [retraction](crate::retries) hides.
@@ -148,6 +149,12 @@ impl Slot {
         self.siblings
             .iter()
             .any(|v| v.provenance.retracted.is_some())
+    }
+
+    /// Whether a retraction, or a delete of an enclosing object, may hide a sibling.
+    #[must_use]
+    pub fn may_hide_siblings(&self) -> bool {
+        self.has_retracted() || least_deleted(self.siblings.iter()).count() < self.siblings.len()
     }
 
     /// Inserts a version in its place.
@@ -178,10 +185,10 @@ impl Slot {
     }
 }
 
-/// [`Slot::current`] of some siblings.
+/// The visible versions of the greatest exclusive creation.
 pub(crate) fn current<'a>(
     versions: impl Iterator<Item = &'a Version> + Clone,
-) -> impl Iterator<Item = &'a Version> {
+) -> impl Iterator<Item = &'a Version> + Clone {
     let visible = retries::visible(versions);
     let greatest = visible
         .clone()
@@ -201,7 +208,11 @@ impl Version {
     #[must_use]
     pub fn comparable_value(&self) -> Option<&Value> {
         match &self.content {
-            Content::Value(value) if self.provenance.level >= Level::SECOND => Some(value),
+            Content::Value(value)
+                if self.provenance.level >= Level::SECOND && !self.provenance.is_derived =>
+            {
+                Some(value)
+            }
             Content::Value(_) | Content::Object | Content::Tombstone => None,
         }
     }
@@ -250,6 +261,8 @@ impl Version {
                 keeps: Keeps::Nothing,
                 expires: None,
                 retracted: None,
+                life: None,
+                deletes: 0,
                 ..provenance
             },
             digest,

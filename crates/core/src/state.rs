@@ -54,6 +54,7 @@ impl SlotName {
             key: self.key.clone(),
             context: None,
             lineage: None,
+            merging: Default::default(),
             expires: None,
             writes: writes.into(),
         }

@@ -25,6 +25,7 @@ mod frame;
 mod intents;
 mod lineage;
 pub mod membership;
+mod merging;
 mod packed;
 mod returning;
 mod rules;
@@ -129,6 +130,7 @@ fn encode_operation(operation: &Operation, out: &mut Vec<u8>) {
     let after = pb::Operation {
         lineage: before.lineage.take(),
         expires: before.expires.take(),
+        merging: before.merging.take(),
         ..pb::Operation::default()
     };
     let length = before.encoded_len() + writes.len() + after.encoded_len();
@@ -298,6 +300,7 @@ pub mod pb {
     pub use super::membership::{
         DeclaredTopology, DeclaredTopologyLink, LinkedRegion, MemberChange,
     };
+    pub use super::merging::pb::*;
     pub use super::returning::pb::*;
     pub use super::rules::pb::*;
     pub use super::writes::pb::*;
@@ -455,6 +458,9 @@ pub mod pb {
         /// When the key expires.
         #[prost(uint64, optional, tag = "6")]
         pub expires: Option<u64>,
+        /// How it merges.
+        #[prost(message, optional, tag = "15")]
+        pub merging: Option<Merging>,
     }
 }
 
@@ -706,6 +712,7 @@ fn without_writes(operation: &Operation) -> pb::Operation {
         context,
         lineage,
         expires,
+        merging,
         writes: _,
     } = operation;
     pb::Operation {
@@ -714,6 +721,7 @@ fn without_writes(operation: &Operation) -> pb::Operation {
         context: context.as_ref().map(Into::into),
         lineage: lineage.as_ref().map(Into::into),
         expires: *expires,
+        merging: (*merging).into(),
         writes: Vec::new(),
     }
 }
@@ -727,6 +735,7 @@ impl TryFrom<pb::Operation> for Operation {
             context,
             lineage,
             expires,
+            merging,
             writes,
         } = operation;
         Ok(Operation {
@@ -735,6 +744,7 @@ impl TryFrom<pb::Operation> for Operation {
             context: context.map(TryInto::try_into).transpose()?,
             lineage: lineage.map(|lineage| lineage.read()),
             expires,
+            merging: merging.unwrap_or_default().into(),
             writes: read_all(writes, SlotWrite::try_from)?.into(),
         })
     }

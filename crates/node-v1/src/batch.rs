@@ -177,6 +177,7 @@ fn intent(
     }
     Ok(Intent {
         parsed,
+        is_derived: false,
         collection,
         key: path::key_in_body(operation.key.clone())?,
         action,

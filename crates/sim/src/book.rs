@@ -147,6 +147,10 @@ impl WriteSource {
 }
 
 impl Written {
+    pub(crate) fn expires(&self) -> bool {
+        self.source.operation().expires.is_some()
+    }
+
     pub(crate) fn level(&self) -> Level {
         self.source.entry.level
     }
@@ -415,7 +419,9 @@ impl KeyBook {
                     });
                 }
             }
-            SlotWrite::Reset { floors, .. } if source.operation().is_retraction() => {
+            SlotWrite::Reset { floors, .. }
+                if source.operation().is_retraction() || source.operation().ends_one_lifetime() =>
+            {
                 slot.resets.push(Reset {
                     dot,
                     dependencies: floors

@@ -407,6 +407,7 @@ impl World {
             condition: None,
             context: context.filter(|_| self.dice.one_in(2)),
             parsed: Parsed::default(),
+            is_derived: false,
             expiry: self
                 .schedule
                 .expires

@@ -251,6 +251,19 @@ mod features {
     }
 
     #[test]
+    fn increments_expiries_and_deletes_merge_as_the_model_says() {
+        for (defect, seed) in [
+            ("fractional-increments", 3),
+            ("redis-key-lifetimes", 3),
+            ("redis-does-not-renew", 3),
+            ("deleted-field-returns", 6),
+        ] {
+            let played = play(seed, &["--scenario", "features", "--defect", defect]);
+            assert_eq!(played.violation, None, "{defect}");
+        }
+    }
+
+    #[test]
     fn a_request_that_is_retried_in_another_region_is_one_write() {
         for (defect, seed) in [
             ("retry-then-delete", 6),

@@ -272,6 +272,7 @@ impl Excerpt {
                 index += operation.additions();
             }
         }
+        let Ok(()) = atoll_core::deleted_fields::count(self, entry);
         self.vector.raise(entry.dot);
         self.vector.raise(entry.version_dot());
     }

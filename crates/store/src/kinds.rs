@@ -89,9 +89,10 @@ pub trait Kind {
         if !writes().all(|write| write.deletes()) {
             return Ok(false);
         }
-        let is_partial = operation.is_retraction() || writes().all(|write| !write.changes_root());
+        let may_leave_key = operation.is_retraction() || operation.ends_one_lifetime();
+        let is_partial = may_leave_key || writes().all(|write| !write.changes_root());
         let Some(lens) = lens.filter(|_| is_partial) else {
-            return Ok(!operation.is_retraction());
+            return Ok(!may_leave_key);
         };
         // Of a key of several slots only what is left tells.
         if lens.spec.data_type.has_plain_keys() {

@@ -491,10 +491,10 @@ fn read_conflict(
                 first => first,
             };
             let slot = state.slot(&row.at)?;
-            let is_retracted = slot.has_retracted() && view::choose(&lens, &slot).shown.len() < 2;
+            let is_hidden = slot.may_hide_siblings() && view::choose(&lens, &slot).shown.len() < 2;
             first
                 .map(|(time, _)| time)
-                .or(is_retracted.then_some(detected))
+                .or(is_hidden.then_some(detected))
         }
     };
     if !wants(&verdict, resolved) {

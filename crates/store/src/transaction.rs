@@ -37,6 +37,7 @@ use atoll_core::conflict;
 use atoll_core::content::{Class, Content};
 use atoll_core::drops::Drops;
 use atoll_core::expiry::Expires;
+use atoll_core::lifetime::Outlived;
 use atoll_core::slot::Superseded;
 use atoll_core::state::{
     BULK_DELETES_MIN, ConflictId, LedgerRow, ReadState, SlotName, SlotPage, WriteState,
@@ -171,6 +172,22 @@ impl<'a> Transaction<'a> {
         self.spill_if_large()?;
         let slot = self.slots.get_mut().get(&self.base, root)?;
         Ok(slot.expires().filter(|_| !slot.is_damaged))
+    }
+
+    /// The outlived part of a key, and when the rest expires.
+    pub(crate) fn expiries(
+        &mut self,
+        root: &SlotName,
+        now_ms: u64,
+    ) -> Result<(Option<Outlived>, Option<Expires>), StoreError> {
+        self.spill_if_large()?;
+        let slot = self.slots.get_mut().get(&self.base, root)?;
+        let Some(outlived) = slot.outlived(now_ms) else {
+            return Ok((None, slot.expires().filter(|_| !slot.is_damaged)));
+        };
+        let mut rest = slot.clone();
+        outlived.hide(&root.path, &mut rest);
+        Ok((Some(outlived), rest.expires()))
     }
 
     /// Starts an entry: what follows can be rolled back.

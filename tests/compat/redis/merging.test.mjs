@@ -13,7 +13,7 @@ const CASES = {
   "the later SET": ["set 0", "set a", "set b", "get", "b", ["write-write"]],
   "all increments": ["set 10", "incrby 5", "decr", "get", "14"],
   "increments on top of a SET": ["incr", "set 100", "incrby 5", "get", "105"],
-  "one fraction": ["set 1", "incrbyfloat 0.5", "incrbyfloat 0.25", "get", "1.25", ["write-write"]],
+  "fractions": ["set 1", "incrbyfloat 0.5", "incrbyfloat 0.25", "get", "1.75", []],
   "fields of both": ["hset x 0", "hset a 1 x 1;hincrby n 1", "hset x 2;hincrby n 2", "hgetall", ["a", "1", "n", "3", "x", "2"], ["write-write /x"]],
   "a removal takes what it saw": ["sadd a b", "sadd a c", "srem a b", "smembers", ["a", "c"]],
   scores: ["zadd 1 a 1 b", "zadd 5 a;zincrby 10 b", "zadd 3 a;zincrby 20 b", "zrange 0 -1 withscores", ["a", "3", "b", "31"], ["write-write /a"]],

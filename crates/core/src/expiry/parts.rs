@@ -4,6 +4,7 @@
 //! sweep also takes whatever the parts have left.
 
 use crate::extent;
+use crate::lifetime::{Outlived, covered_floors};
 use crate::retries::is_mark;
 use crate::state::{ReadState, SlotName};
 use crate::{Operation, Path, Slot, SlotWrite, VersionVector};
@@ -14,6 +15,8 @@ pub struct ExpiredKey {
     /// Its root slot.
     pub root: SlotName,
     at_ms: u64,
+    /// Set if only an outlived part of the key is removed.
+    covered: Option<VersionVector>,
 }
 
 /// What a part does with values.
@@ -37,11 +40,15 @@ pub struct Size {
 impl ExpiredKey {
     /// `None` for a Register, which is one slot, and for a Document, which must never be partial.
     #[must_use]
-    pub fn of(root: &SlotName, slot: &Slot) -> Option<ExpiredKey> {
-        let at_ms = slot.expires()?.at;
+    pub fn of(root: &SlotName, slot: &Slot, outlived: Option<&Outlived>) -> Option<ExpiredKey> {
+        let at_ms = outlived
+            .map(|part| part.expires)
+            .or_else(|| slot.expires())?
+            .at;
         slot.siblings.iter().all(is_mark).then(|| ExpiredKey {
             root: root.clone(),
             at_ms,
+            covered: outlived.and_then(Outlived::covered).cloned(),
         })
     }
 
@@ -68,7 +75,7 @@ impl ExpiredKey {
             } else if values == Values::Sweep && !slot.siblings.is_empty() {
                 writes.push(sweep(path));
             }
-            writes.extend(reset(path, slot));
+            writes.extend(self.reset(path, slot));
         }
         let first = sweep(writes.first()?.path());
         // Within one set or list, a single write also drops the elements of all later parts.
@@ -89,13 +96,25 @@ impl ExpiredKey {
     #[must_use]
     pub fn last_part(&self, slot: &Slot) -> Operation {
         let mut writes = vec![sweep(&self.root.path)];
-        writes.extend(reset(&self.root.path, slot));
+        writes.extend(self.reset(&self.root.path, slot));
         self.operation(writes)
+    }
+
+    fn reset(&self, path: &Path, slot: &Slot) -> Option<SlotWrite> {
+        let floors = match &self.covered {
+            Some(covered) => covered_floors(covered, slot),
+            None => slot.counter.floors(),
+        };
+        (!floors.is_empty()).then(|| SlotWrite::Reset {
+            path: path.clone(),
+            floors,
+        })
     }
 
     fn operation(&self, writes: Vec<SlotWrite>) -> Operation {
         Operation {
             expires: Some(self.at_ms),
+            context: self.covered.clone(),
             ..self.root.operation(writes)
         }
     }
@@ -114,11 +133,4 @@ fn sweep(path: &Path) -> SlotWrite {
         path: path.clone(),
         tombstones: VersionVector::new(),
     }
-}
-
-fn reset(path: &Path, slot: &Slot) -> Option<SlotWrite> {
-    slot.counter.is_live().then(|| SlotWrite::Reset {
-        path: path.clone(),
-        floors: slot.counter.floors(),
-    })
 }

@@ -116,7 +116,7 @@ pub(super) fn retractions<S: TwinState>(
         }
         reset.retain(|one| one.position > sum.floor);
         let floor = floor_after(counter, sum, &reset);
-        reset.retain(|one| floor.is_some() || (one.delta != 0 && !counter.discounts.contains(one)));
+        reset.retain(|one| floor.is_some() || (!one.is_zero() && !counter.discounts.contains(one)));
         writes.extend(
             reset
                 .into_iter()
@@ -208,11 +208,16 @@ fn floor_after(counter: &Counter, sum: &Contribution, reset: &[Discount]) -> Opt
         .filter(|one| one.replica == sum.replica);
     let is_all = reset.last()?.position == sum.position
         && amount == sum.total - sum.floor_total
+        && reset
+            .iter()
+            .fold(sum.floor_fraction, |all, one| all.plus(one.fraction))
+            == sum.fraction
         && discounts.all(|one| reset.contains(one));
     is_all.then_some(Floor {
         replica: sum.replica,
         position: sum.position,
         total: sum.total,
+        fraction: sum.fraction,
     })
 }
 
@@ -230,7 +235,12 @@ pub fn additions<S: ReadState>(state: &S, entry: &Entry) -> Vec<Addition> {
     let (Dot { replica, seq }, mut index, mut all) = (entry.version_dot(), 0, Vec::new());
     for operation in &entry.operations {
         for write in operation.writes.stream() {
-            if let SlotWrite::Add { path, delta } = &*write {
+            if let SlotWrite::Add {
+                path,
+                delta,
+                fraction,
+            } = &*write
+            {
                 index += 1;
                 let (position, delta) = (Position { seq, index }, *delta);
                 if !state.is_void(entry, operation) {
@@ -240,6 +250,7 @@ pub fn additions<S: ReadState>(state: &S, entry: &Entry) -> Vec<Addition> {
                             replica,
                             position,
                             delta,
+                            fraction: *fraction,
                         },
                     ));
                 }

@@ -154,5 +154,6 @@ fn add(region: &str, total: &[u8], amount: i128) -> Option<SlotWrite> {
             .child(region.as_bytes())
             .child(total),
         delta: amount.try_into().unwrap_or(i64::MAX),
+        fraction: Default::default(),
     })
 }

@@ -27,7 +27,7 @@ fn first(count: usize) -> Holders {
 fn after<'a>(writes: impl IntoIterator<Item = &'a SlotWrite>) -> Rights {
     let mut slots = BTreeMap::<Path, Slot>::new();
     for write in writes {
-        let SlotWrite::Add { path, delta } = write else {
+        let SlotWrite::Add { path, delta, .. } = write else {
             panic!("{write:?}")
         };
         slots.entry(path.clone()).or_default().counter.add(
@@ -72,6 +72,7 @@ impl Model {
         let increment = |delta| SlotWrite::Add {
             path: Path::root(),
             delta,
+            fraction: Default::default(),
         };
         let mut model = Model {
             holders: first(count),

@@ -113,6 +113,7 @@ pub(super) fn count<S: ReadState>(
     writes.push(SlotWrite::Add {
         path: path.clone(),
         delta: increment,
+        fraction: Default::default(),
     });
     Ok(writes)
 }

@@ -155,6 +155,7 @@ fn change<S: ReadState>(keyed: &Keyed<'_, S>, ops: &MapOps) -> Writes<S> {
             writes.push(SlotWrite::Add {
                 path,
                 delta: *delta,
+                fraction: Default::default(),
             });
         }
     }

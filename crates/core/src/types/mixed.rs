@@ -5,6 +5,7 @@
 mod append;
 mod batch;
 mod commands;
+mod decimal;
 mod draft;
 mod element;
 mod fault;
@@ -14,6 +15,7 @@ mod key;
 pub mod names;
 pub mod numbers;
 mod position;
+mod remainder;
 mod reply;
 mod stored;
 mod stream;

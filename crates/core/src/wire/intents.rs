@@ -154,6 +154,7 @@ impl From<&Intent> for pb::Intent {
             context,
             expiry,
             parsed: _,
+            is_derived: _,
         } = intent;
         let action = match action {
             Action::Put(value) => pb::intent::Action::Put(value.into()),
@@ -254,6 +255,7 @@ impl TryFrom<pb::Intent> for Intent {
                 pb::intent::Expiry::At(ms) => Expiry::At(ms),
             }),
             parsed: Parsed::default(),
+            is_derived: false,
         })
     }
 }

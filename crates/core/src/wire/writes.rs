@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::changes::{decode_copies, encode_copies};
 use super::{BadFrame, malformed};
 use crate::content::{Content, Value};
-use crate::counter::{Discount, Floor, Position};
+use crate::counter::{Discount, Floor, Fraction, Position};
 use crate::entry::SlotWrite;
 use crate::ids::{Dot, ReplicaId};
 use crate::path::Path;
@@ -25,7 +25,7 @@ pub(super) mod pb {
         /// What to do.
         #[prost(
             oneof = "slot_write::Kind",
-            tags = "2, 3, 4, 5, 6, 7, 8, 12, 20, 26, 30"
+            tags = "2, 3, 4, 5, 6, 7, 8, 12, 15, 20, 26, 30"
         )]
         pub kind: Option<slot_write::Kind>,
         /// Assign: take what was seen below.
@@ -65,6 +65,9 @@ pub(super) mod pb {
             /// Add to a counter.
             #[prost(sint64, tag = "7")]
             Add(i64),
+            /// Add a number with a fraction.
+            #[prost(message, tag = "15")]
+            AddDecimal(super::Decimal),
             /// Reset a counter.
             #[prost(message, tag = "8")]
             Reset(super::Reset),
@@ -94,6 +97,17 @@ pub(super) mod pb {
         pub data: Bytes,
     }
 
+    /// An integer and a fraction.
+    #[derive(Clone, PartialEq, Message)]
+    pub struct Decimal {
+        /// The integer.
+        #[prost(sint64, tag = "1")]
+        pub delta: i64,
+        /// The fraction.
+        #[prost(bytes = "vec", tag = "2")]
+        pub fraction: Vec<u8>,
+    }
+
     /// What a retraction cancels.
     #[derive(Clone, PartialEq, Message)]
     pub struct Retraction {
@@ -115,6 +129,9 @@ pub(super) mod pb {
         /// Changes: the copies to record in the version. Empty for the other kinds.
         #[prost(message, repeated, tag = "6")]
         pub(super) copies: Vec<crate::wire::changes::CopyPb>,
+        /// Addition: fraction.
+        #[prost(bytes = "vec", tag = "15")]
+        pub fraction: Vec<u8>,
     }
 
     /// The garbage collection of a counter.
@@ -151,6 +168,9 @@ pub(super) mod pb {
         /// Sum, i128 in 16 bytes little-endian.
         #[prost(bytes = "vec", tag = "4")]
         pub total: Vec<u8>,
+        /// Sum of the fractions.
+        #[prost(bytes = "vec", tag = "15")]
+        pub fraction: Vec<u8>,
     }
 }
 
@@ -219,7 +239,17 @@ impl From<&SlotWrite> for pb::SlotWrite {
             SlotWrite::Mark { .. } => plain(Kind::Mark(true)),
             SlotWrite::Drop { .. } => plain(Kind::Drop(true)),
             SlotWrite::DropElements { .. } => plain(Kind::DropElements(true)),
-            SlotWrite::Add { path: _, delta } => plain(Kind::Add(*delta)),
+            SlotWrite::Add {
+                path: _,
+                delta,
+                fraction,
+            } => plain(match *fraction {
+                Fraction::ZERO => Kind::Add(*delta),
+                _ => Kind::AddDecimal(pb::Decimal {
+                    delta: *delta,
+                    fraction: fraction.to_bytes(),
+                }),
+            }),
             SlotWrite::Reset { path: _, floors } => plain(Kind::Reset(pb::Reset {
                 floors: floors.iter().map(Into::into).collect(),
             })),
@@ -259,7 +289,7 @@ impl TryFrom<pb::SlotWrite> for SlotWrite {
                 },
                 Kind::Retract(retraction) => SlotWrite::Retract {
                     path,
-                    retraction: retraction.into(),
+                    retraction: retraction.try_into()?,
                 },
                 Kind::Collect(pb::Collect { sums, resets }) => SlotWrite::Collect {
                     path,
@@ -269,7 +299,16 @@ impl TryFrom<pb::SlotWrite> for SlotWrite {
                 Kind::Mark(_) => SlotWrite::Mark { path },
                 Kind::Drop(_) => SlotWrite::Drop { path },
                 Kind::DropElements(_) => SlotWrite::DropElements { path },
-                Kind::Add(delta) => SlotWrite::Add { path, delta },
+                Kind::Add(delta) => SlotWrite::Add {
+                    path,
+                    delta,
+                    fraction: Fraction::ZERO,
+                },
+                Kind::AddDecimal(pb::Decimal { delta, fraction }) => SlotWrite::Add {
+                    path,
+                    delta,
+                    fraction: read_fraction(&fraction)?,
+                },
                 Kind::Reset(reset) => {
                     let floors = reset
                         .floors
@@ -292,6 +331,7 @@ impl From<Retraction> for pb::Retraction {
                 is_removed: how == Retracted::Removed,
                 index: 0,
                 delta: 0,
+                fraction: Vec::new(),
                 copies: Vec::new(),
             },
             Retraction::Changes(dot, copies) => pb::Retraction {
@@ -304,20 +344,23 @@ impl From<Retraction> for pb::Retraction {
                 replica,
                 position,
                 delta,
+                fraction,
             }) => pb::Retraction {
                 replica: replica.0,
                 seq: position.seq,
                 is_removed: false,
                 index: position.index,
                 delta,
+                fraction: fraction.to_bytes(),
                 copies: Vec::new(),
             },
         }
     }
 }
 
-impl From<pb::Retraction> for Retraction {
-    fn from(retraction: pb::Retraction) -> Self {
+impl TryFrom<pb::Retraction> for Retraction {
+    type Error = BadFrame;
+    fn try_from(retraction: pb::Retraction) -> Result<Self, BadFrame> {
         let pb::Retraction {
             replica,
             seq,
@@ -325,20 +368,25 @@ impl From<pb::Retraction> for Retraction {
             index,
             delta,
             copies,
+            fraction,
         } = retraction;
         let replica = ReplicaId(replica);
         if !copies.is_empty() {
-            return Retraction::Changes(Dot::new(replica, seq), Arc::new(decode_copies(copies)));
+            return Ok(Retraction::Changes(
+                Dot::new(replica, seq),
+                Arc::new(decode_copies(copies)),
+            ));
         }
-        match (index, is_removed) {
+        Ok(match (index, is_removed) {
             (0, false) => Retraction::Version(Dot::new(replica, seq), Retracted::Replaced),
             (0, true) => Retraction::Version(Dot::new(replica, seq), Retracted::Removed),
             _ => Retraction::Addition(Discount {
                 replica,
                 position: Position { seq, index },
                 delta,
+                fraction: read_fraction(&fraction)?,
             }),
-        }
+        })
     }
 }
 
@@ -348,6 +396,7 @@ impl From<&Floor> for pb::Floor {
             replica,
             position,
             total,
+            fraction,
         } = floor;
         let total = total.to_le_bytes().to_vec();
         pb::Floor {
@@ -355,6 +404,7 @@ impl From<&Floor> for pb::Floor {
             seq: position.seq,
             index: position.index,
             total,
+            fraction: fraction.to_bytes(),
         }
     }
 }
@@ -373,6 +423,11 @@ impl TryFrom<pb::Floor> for Floor {
                 index: floor.index,
             },
             total: i128::from_le_bytes(total),
+            fraction: read_fraction(&floor.fraction)?,
         })
     }
+}
+
+fn read_fraction(bytes: &[u8]) -> Result<Fraction, BadFrame> {
+    Fraction::from_bytes(bytes).ok_or_else(|| malformed("a fraction that is not 16 bytes"))
 }

@@ -60,6 +60,7 @@ fn any_floor() -> impl Strategy<Value = Floor> {
             replica: ReplicaId(replica),
             position: Position { seq, index },
             total,
+            fraction: Default::default(),
         },
     )
 }
@@ -79,7 +80,11 @@ fn any_write() -> impl Strategy<Value = SlotWrite> {
         any_path().prop_map(|path| SlotWrite::Mark { path }),
         any_path().prop_map(|path| SlotWrite::Drop { path }),
         any_path().prop_map(|path| SlotWrite::DropElements { path }),
-        (any_path(), any::<i64>()).prop_map(|(path, delta)| SlotWrite::Add { path, delta }),
+        (any_path(), any::<i64>()).prop_map(|(path, delta)| SlotWrite::Add {
+            path,
+            delta,
+            fraction: Default::default()
+        }),
         (any_path(), prop::collection::vec(any_floor(), 0..3))
             .prop_map(|(path, floors)| SlotWrite::Reset { path, floors }),
     ]
@@ -98,6 +103,7 @@ fn any_operation() -> impl Strategy<Value = Operation> {
             context,
             writes: writes.into(),
             lineage: None,
+            merging: Default::default(),
             expires: None,
         }
     })
@@ -434,6 +440,7 @@ fn impossible_entries_are_named() {
             context: None,
             writes: vec![write],
             lineage: None,
+            merging: Default::default(),
             expires: None,
         })
     };
@@ -693,6 +700,7 @@ fn golden_entry() -> Entry {
                 ]
                 .into(),
                 lineage: None,
+                merging: Default::default(),
                 expires: None,
             },
             Operation {
@@ -709,6 +717,7 @@ fn golden_entry() -> Entry {
                     SlotWrite::Add {
                         path: Path::root(),
                         delta: -3,
+                        fraction: Default::default(),
                     },
                     SlotWrite::Reset {
                         path: Path::root(),
@@ -716,11 +725,13 @@ fn golden_entry() -> Entry {
                             replica: ReplicaId(9),
                             position: Position { seq: 300, index: 1 },
                             total: -1,
+                            fraction: Default::default(),
                         }],
                     },
                 ]
                 .into(),
                 lineage: None,
+                merging: Default::default(),
                 expires: None,
             },
         ],

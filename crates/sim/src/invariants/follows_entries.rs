@@ -88,9 +88,10 @@ fn check_key(
         for (by, retraction) in &written.retractions {
             if let Retraction::Version(dot, _) = retraction
                 && !one_application::has_copy(*dot, book)
+                && !(path.is_root() && key.version(path, *dot).is_some_and(Written::expires))
             {
                 return Err(format!(
-                    "{}: {by} retracts {dot}, which has no copy",
+                    "{}: {by} retracts {dot}, which has neither a copy nor an expiry",
                     path.pointer()
                 ));
             }
@@ -207,13 +208,14 @@ fn hidden_since(
         .min()
 }
 
-/// A conflict needs no resolution if retractions leave only one version to show.
+/// A conflict needs no resolution if retractions or deletes leave only one version to show.
 fn retracted_since(region: &Snapshot, lens: &view::Lens<'_>, row: &LedgerRow) -> Option<Timestamp> {
     let slots = region
         .slots
         .get(&(row.at.collection.clone(), row.at.key.clone()))?;
     let (_, slot) = slots.iter().find(|(path, _)| *path == row.at.path)?;
-    (slot.has_retracted() && view::choose(lens, slot).shown.len() < 2).then_some(row.second.time)
+    (slot.may_hide_siblings() && view::choose(lens, slot).shown.len() < 2)
+        .then_some(row.second.time)
 }
 
 /// Whether `earlier` stood in the state that the writer of `later` met, and was not in its context.

@@ -17,7 +17,7 @@ impl Kind for Mixed {
         of: &Operation,
     ) -> Result<bool, StoreError> {
         // A retraction removes one copy's root mark, whether or not the key has a newer value.
-        if of.is_retraction() {
+        if of.is_retraction() || of.ends_one_lifetime() {
             return Keys.deletes_key(read, lens, of);
         }
         let at_root = of.writes.stream().filter(|write| write.changes_root());

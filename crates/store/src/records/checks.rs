@@ -4,7 +4,7 @@ use std::fmt::Debug;
 
 use atoll_core::collection::Rules;
 use atoll_core::content::{Class, Content, Value};
-use atoll_core::counter::{Contribution, Counter, Discount, Floor, Position};
+use atoll_core::counter::{Contribution, Counter, Discount, Floor, Fraction, Position};
 use atoll_core::provenance::{Creation, Keeps, Lineage, Provenance};
 use atoll_core::slot::{ConflictMark, HistoryEnd, Partner, Slot, Superseded, Version};
 use atoll_core::state::SlotName;
@@ -193,6 +193,9 @@ fn provenances() -> BoxedStrategy<Provenance> {
         keeps: Keeps::Nothing,
         expires: None,
         retracted: None,
+        life: None,
+        is_derived: false,
+        deletes: 0,
     });
     prop_oneof![Just(Provenance::default()), second].boxed()
 }
@@ -231,6 +234,7 @@ pub(crate) fn floors() -> impl Strategy<Value = Floor> {
         replica: ReplicaId(replica),
         position,
         total,
+        fraction: Fraction(total / 3),
     })
 }
 
@@ -241,6 +245,8 @@ fn contributions() -> impl Strategy<Value = Contribution> {
         total: top.total,
         floor,
         floor_total,
+        fraction: top.fraction,
+        floor_fraction: Fraction(floor_total / 3),
     })
 }
 
@@ -249,6 +255,7 @@ fn discounts() -> impl Strategy<Value = Discount> {
         replica: ReplicaId(replica),
         position,
         delta,
+        fraction: Fraction(i128::from(delta) / 3),
     })
 }
 

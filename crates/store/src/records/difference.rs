@@ -67,7 +67,9 @@ impl Difference {
                     .siblings
                     .iter()
                     .all(|kept| kept.content != one.content)
-            }) || (lost.counter.is_live() && lost.counter.value() != right.counter.value())
+            }) || (lost.counter.is_live()
+                && (lost.counter.value(), lost.counter.fraction())
+                    != (right.counter.value(), right.counter.fraction()))
         })
     }
 }

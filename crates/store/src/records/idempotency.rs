@@ -218,6 +218,7 @@ impl AdditionPb {
                 index: self.index,
             },
             delta: self.delta,
+            fraction: Default::default(),
         };
         Ok((slot_key::decode(&self.slot)?, added))
     }

@@ -3,6 +3,7 @@
 use prost::Message;
 
 use atoll_core::Timestamp;
+use atoll_core::lifetime::Life;
 use atoll_core::provenance::{Precedence, Provenance};
 use atoll_core::retries::Retracted;
 use atoll_core::wire::{self, pb};
@@ -18,6 +19,9 @@ pub(super) fn to_pb(provenance: &Provenance) -> Option<ProvenancePb> {
         keeps,
         expires,
         retracted,
+        life,
+        is_derived,
+        deletes,
     } = provenance;
     (*provenance != Provenance::default()).then(|| ProvenancePb {
         level: level.0.into(),
@@ -26,6 +30,14 @@ pub(super) fn to_pb(provenance: &Provenance) -> Option<ProvenancePb> {
         births: births.into(),
         keeps: keeps.into(),
         expires: *expires,
+        life: life.as_ref().map(|life| {
+            Box::new(LifePb {
+                lifetime: life.lifetime.into(),
+                seen: (!life.seen.is_empty()).then(|| (&life.seen).into()),
+            })
+        }),
+        is_derived: *is_derived,
+        deletes: *deletes,
         is_removed: retracted.map(|how| how == Retracted::Removed),
     })
 }
@@ -44,10 +56,23 @@ pub(super) fn from_pb(
         births: message.births.into(),
         keeps: message.keeps.into(),
         expires: message.expires,
+        life: message
+            .life
+            .map(|life| life_from_pb(kind, *life).map(Box::new))
+            .transpose()?,
+        is_derived: message.is_derived,
+        deletes: message.deletes,
         retracted: message.is_removed.map(|is_removed| match is_removed {
             true => Retracted::Removed,
             false => Retracted::Replaced,
         }),
+    })
+}
+
+fn life_from_pb(kind: &'static str, message: LifePb) -> Result<Life, BadRecord> {
+    Ok(Life {
+        lifetime: message.lifetime.into(),
+        seen: super::vector(kind, message.seen.unwrap_or_default())?,
     })
 }
 
@@ -84,6 +109,20 @@ pub(super) struct ProvenancePb {
     /// Present if the version is retracted.
     #[prost(bool, optional, tag = "10")]
     is_removed: Option<bool>,
+    #[prost(uint32, tag = "11")]
+    deletes: u32,
+    #[prost(bool, tag = "12")]
+    is_derived: bool,
+    #[prost(message, optional, boxed, tag = "13")]
+    life: Option<Box<LifePb>>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct LifePb {
+    #[prost(message, required, tag = "1")]
+    lifetime: pb::Lifetime,
+    #[prost(message, optional, tag = "2")]
+    seen: Option<pb::Vector>,
 }
 
 #[derive(Clone, Copy, PartialEq, Message)]

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use prost::Message;
 
 use atoll_core::content::{Class, Content, Value};
-use atoll_core::counter::{Contribution, Counter, Discount, Position};
+use atoll_core::counter::{Contribution, Counter, Discount, Fraction, Position};
 use atoll_core::slot::{ConflictMark, HistoryEnd, Partner, Slot, Version};
 use atoll_core::wire::{pb, read_all};
 use atoll_core::{Dot, ReplicaId, Timestamp};
@@ -136,7 +136,11 @@ fn from_pb(slot: SlotPb) -> Result<Slot, BadRecord> {
         is_damaged: false,
         counter: Counter {
             contributions: read_all(slot.contributions, contribution_from_pb)?,
-            discounts: slot.discounts.iter().map(discount_from_pb).collect(),
+            discounts: slot
+                .discounts
+                .iter()
+                .map(discount_from_pb)
+                .collect::<Result<_, _>>()?,
         },
     })
 }
@@ -259,6 +263,8 @@ fn contribution_to_pb(c: &Contribution) -> ContributionPb {
         floor_seq: c.floor.seq,
         floor_index: c.floor.index,
         floor_total: c.floor_total.to_le_bytes().to_vec(),
+        fraction: c.fraction.to_bytes(),
+        floor_fraction: c.floor_fraction.to_bytes(),
     }
 }
 
@@ -281,6 +287,8 @@ fn contribution_from_pb(c: ContributionPb) -> Result<Contribution, BadRecord> {
             index: c.floor_index,
         },
         floor_total: sum(c.floor_total)?,
+        fraction: fraction_from_pb(&c.fraction)?,
+        floor_fraction: fraction_from_pb(&c.floor_fraction)?,
     })
 }
 
@@ -289,24 +297,31 @@ fn discount_to_pb(discount: &Discount) -> DiscountPb {
         replica,
         position,
         delta,
+        fraction,
     } = discount;
     DiscountPb {
         replica: replica.0,
         seq: position.seq,
         index: position.index,
         delta: *delta,
+        fraction: fraction.to_bytes(),
     }
 }
 
-fn discount_from_pb(discount: &DiscountPb) -> Discount {
-    Discount {
+fn discount_from_pb(discount: &DiscountPb) -> Result<Discount, BadRecord> {
+    Ok(Discount {
         replica: ReplicaId(discount.replica),
         position: Position {
             seq: discount.seq,
             index: discount.index,
         },
         delta: discount.delta,
-    }
+        fraction: fraction_from_pb(&discount.fraction)?,
+    })
+}
+
+fn fraction_from_pb(bytes: &[u8]) -> Result<Fraction, BadRecord> {
+    Fraction::from_bytes(bytes).ok_or_else(|| damaged(KIND, "a fraction that is not 16 bytes"))
 }
 
 /// Keys as stored, and what stands there.
@@ -432,6 +447,10 @@ struct ContributionPb {
     floor_index: u32,
     #[prost(bytes = "vec", tag = "7")]
     floor_total: Vec<u8>,
+    #[prost(bytes = "vec", tag = "14")]
+    fraction: Vec<u8>,
+    #[prost(bytes = "vec", tag = "15")]
+    floor_fraction: Vec<u8>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -444,6 +463,8 @@ struct DiscountPb {
     index: u32,
     #[prost(sint64, tag = "4")]
     delta: i64,
+    #[prost(bytes = "vec", tag = "5")]
+    fraction: Vec<u8>,
 }
 
 #[cfg(test)]
@@ -554,6 +575,8 @@ mod tests {
             total,
             floor: position(299, 1),
             floor_total,
+            fraction: Fraction::ZERO,
+            floor_fraction: Fraction::ZERO,
         };
         let slot = Slot {
             counter: Counter {
@@ -579,6 +602,7 @@ mod tests {
             replica: ReplicaId(replica),
             position: Position { seq: 300, index: 2 },
             delta,
+            fraction: Fraction::ZERO,
         };
         let slot = Slot {
             counter: Counter {

@@ -268,7 +268,7 @@ impl Work<'_> {
             let root = slot_key::decode(root)?;
             if self.tx.drops.0.contains_key(&root.collection) {
                 let slot = self.tx.slot(&root)?;
-                if !slot.is_damaged && slot.expires() != Some(expires) {
+                if !slot.is_damaged && slot.next_expiry() != Some(expires) {
                     self.tx.set_record(record.to_vec(), None);
                 }
             }

@@ -8,6 +8,7 @@ use atoll_core::apply::{self, Effects, EntryWrite};
 use std::sync::Arc;
 
 use atoll_core::counter::gc;
+use atoll_core::deleted_fields;
 use atoll_core::expand::Failure;
 use atoll_core::extent::{self, Extent};
 use atoll_core::field;
@@ -164,10 +165,15 @@ impl Work<'_> {
                 entry.operations.push(operation);
             }
         }
-        if entry.settle() {
+        let is_rewritten = entry.settle();
+        if is_rewritten {
             self.roll_back_draft().map_err(Failure::State)?;
             apply::apply(&mut self.tx, &entry).map_err(Failure::State)?;
         }
+        // The stable vector says nothing about evicted regions, and history omits what an entry has replaced of its own.
+        let stable = (!is_rewritten && !self.awaits_anybody()).then_some(&self.next.stable);
+        deleted_fields::choose(&self.tx, &mut entry, stable).map_err(Failure::State)?;
+        deleted_fields::count(&mut self.tx, &entry).map_err(Failure::State)?;
         extent::check_versions(&self.tx, &entry).map_err(Failure::State)??;
         match self
             .check_constraints(&watched, &mut entry, now.millis())

@@ -43,8 +43,15 @@ impl Work<'_> {
             }
             let (expires, root) = records::expiry::decode_key(record)?;
             let (root, damage_met) = (slot_key::decode(root)?, self.tx.damage().times);
-            if self.tx.expires(&root)? == Some(expires) {
-                match self.expire_part(now, record, &root, operations.is_empty())? {
+            let (outlived, rest) = self.tx.expiries(&root, u64::MAX)?;
+            if outlived.as_ref().map(|part| part.expires).or(rest) == Some(expires) {
+                match self.expire_part(
+                    now,
+                    record,
+                    &root,
+                    outlived.as_ref(),
+                    operations.is_empty(),
+                )? {
                     Step::Sweep => {}
                     Step::Keep => continue,
                     Step::Repeat => {
@@ -52,7 +59,10 @@ impl Work<'_> {
                         break;
                     }
                 }
-                let (operation, swept) = expiry::sweep(&self.tx, &root, expires.at)?;
+                let (operation, swept) = match outlived {
+                    Some(part) => part.removal(&self.tx, &root)?,
+                    None => expiry::sweep(&self.tx, &root, expires.at)?,
+                };
                 slots += swept;
                 if self.catalog.level >= Level::BULK_DELETES {
                     let writes = operation.writes.iter();
@@ -95,7 +105,13 @@ impl Work<'_> {
                     is_mine(dot.replica)
                         && (self.catalog.level < Level::RETRIES || !is_ordered(dot))
                 };
-                objections.extend(expiry::objection(&self.tx, entry, operation, may_object)?);
+                objections.extend(expiry::objection(
+                    &self.tx,
+                    entry,
+                    operation,
+                    &self.next.vector,
+                    may_object,
+                )?);
                 failed.into_inner().map_or(Ok(()), Err)?;
             }
         }
@@ -128,18 +144,32 @@ impl Work<'_> {
         let (mut operations, mut idle, damage_met) =
             (Vec::<Operation>::new(), Vec::new(), self.tx.damage().times);
         let (mut swept, mut large) = (BTreeSet::new(), LargeKeys::default());
+        let mut trimmed = BTreeSet::new();
         for (place, intent) in intents.iter().enumerate() {
             let spec = self.catalog.collections.get(&intent.collection);
-            if spec.is_some_and(|spec| {
-                !spec.data_type.has_plain_keys() || spec.data_type.is_drafted(&intent.action)
-            }) {
+            let is_drafted = spec.is_some_and(|spec| spec.data_type.is_drafted(&intent.action));
+            if spec.is_some_and(|spec| !spec.data_type.has_plain_keys())
+                || (is_drafted && self.catalog.level < Level::LIFETIMES)
+            {
                 continue;
             }
             let root = SlotName::root(&intent.collection, &intent.key);
-            let expires = self.tx.expires(&root).map_err(Failure::State)?;
-            let Some(expires) =
-                expires.filter(|expires| expires.at <= now.millis() && !swept.contains(&root))
-            else {
+            let (outlived, expires) = self
+                .tx
+                .expiries(&root, now.millis())
+                .map_err(Failure::State)?;
+            // A draft has already cleared the expired data that it could see.
+            let expires = expires.filter(|expires| expires.at <= now.millis() && !is_drafted);
+            if let Some(part) = outlived
+                && expires.is_none()
+                && trimmed.insert(root.clone())
+            {
+                operations.push(match self.split_removal(&root, Some(&part), &mut large)? {
+                    Some(last_part) => last_part,
+                    None => part.removal(&self.tx, &root).map_err(Failure::State)?.0,
+                });
+            }
+            let Some(expires) = expires.filter(|_| !swept.contains(&root)) else {
                 continue;
             };
             let present = (intent.action == Action::Touch).then_some(Precondition::Present);
@@ -157,13 +187,16 @@ impl Work<'_> {
                 let last_part = if purges {
                     None
                 } else {
-                    self.split_removal(&root, &mut large)?
+                    self.split_removal(&root, None, &mut large)?
                 };
-                operations.push(match last_part {
+                let mut operation = match last_part {
                     Some(operation) => operation,
                     None => expiry::make_way(&self.tx, &root, expires.at, purges)
                         .map_err(Failure::State)?,
-                });
+                };
+                operation.merging.counts_deletes =
+                    purges && self.catalog.level >= Level::DELETED_FIELDS;
+                operations.push(operation);
                 swept.insert(root);
             }
         }

@@ -9,6 +9,7 @@ use atoll_core::expand::Failure;
 use atoll_core::expiry::parts::{ExpiredKey, Values};
 use atoll_core::extent::ENTRY_BYTES_MAX;
 use atoll_core::intent::Rejection;
+use atoll_core::lifetime::Outlived;
 use atoll_core::state::{ReadState as _, SlotName, SlotPage};
 use atoll_core::{Entry, Level, Operation, Path, Timestamp};
 
@@ -46,9 +47,10 @@ impl Work<'_> {
         now: Timestamp,
         record: &[u8],
         root: &SlotName,
+        outlived: Option<&Outlived>,
         is_first: bool,
     ) -> Result<Step, StoreError> {
-        let Some(key) = self.divisible(root)? else {
+        let Some(key) = self.divisible(root, outlived)? else {
             return Ok(Step::Sweep);
         };
         let damage_met = self.tx.damage().times;
@@ -82,9 +84,10 @@ impl Work<'_> {
     pub(super) fn split_removal(
         &self,
         root: &SlotName,
+        outlived: Option<&Outlived>,
         large: &mut LargeKeys,
     ) -> Result<Option<Operation>, Failure<StoreError>> {
-        let Some(key) = self.divisible(root).map_err(Failure::State)? else {
+        let Some(key) = self.divisible(root, outlived).map_err(Failure::State)? else {
             return Ok(None);
         };
         let size = key.size(&self.tx).map_err(Failure::State)?;
@@ -157,11 +160,15 @@ impl Work<'_> {
         Ok(())
     }
 
-    fn divisible(&self, root: &SlotName) -> Result<Option<ExpiredKey>, StoreError> {
+    fn divisible(
+        &self,
+        root: &SlotName,
+        outlived: Option<&Outlived>,
+    ) -> Result<Option<ExpiredKey>, StoreError> {
         if self.catalog.level < Level::BULK_DELETES {
             return Ok(None);
         }
-        Ok(ExpiredKey::of(root, &self.tx.slot(root)?))
+        Ok(ExpiredKey::of(root, &self.tx.slot(root)?, outlived))
     }
 
     /// No slot may have changed since the last spill, or the nodes of a region would write different parts.

@@ -305,7 +305,7 @@ impl Slots {
                 Change::Checked => batch.put(Family::State, key, &slot::encode_checked(slot)),
                 Change::Plain | Change::None => batch.put(Family::State, key, &slot::encode(slot)),
             }
-            let now = slot.expires();
+            let now = slot.next_expiry();
             if let Some(before) = expires.filter(|_| *expires != now) {
                 batch.delete(Family::Meta, &expiry::key(before, key));
             }
@@ -329,7 +329,7 @@ impl Slots {
                 scanned => scanned,
             };
             cached.slot = record.map(slot::decode_or_mark).transpose()?;
-            cached.expires = cached.slot.as_ref().and_then(Slot::expires);
+            cached.expires = cached.slot.as_ref().and_then(Slot::next_expiry);
             self.bytes += cached.slot.as_ref().map_or(0, decoded_bytes);
         }
         let slot = cached.slot.get_or_insert_default();

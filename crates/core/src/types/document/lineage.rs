@@ -7,6 +7,7 @@
 use std::borrow::Cow;
 
 use crate::content::Content;
+use crate::deleted_fields::least_deleted;
 use crate::entry::SlotWrite;
 use crate::level::Level;
 use crate::path::Path;
@@ -45,7 +46,7 @@ pub(crate) fn members<'a>(
     let belongs = move |v: &&Version| parent.is_none_or(|births| v.provenance.belongs_to(births));
     // The fields of a retracted creation must not hide those of the object that is shown.
     let competes = move |v: &&Version| v.provenance.level < Level::RETRIES || belongs(v);
-    current(slot.siblings.iter().filter(competes)).filter(belongs)
+    least_deleted(current(slot.siblings.iter().filter(competes)).filter(belongs))
 }
 
 /// The births of the object that the marks among these versions stand for.

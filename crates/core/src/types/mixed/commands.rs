@@ -182,6 +182,27 @@ impl Call {
         }
     }
 
+    /// Whether a value that it assigns, or its reply, depends on the stored value. Two such calls are two changes, even if
+    /// their results are equal.
+    pub(super) fn is_read_modify_write(&self) -> bool {
+        let has_option = |first: usize, options: [&str; 2]| {
+            let mut words = self.arguments.iter().skip(first).take(6);
+            words.any(|word| {
+                options
+                    .iter()
+                    .any(|option| word.eq_ignore_ascii_case(option.as_bytes()))
+            })
+        };
+        match self.command.name {
+            "append" | "setrange" | "setbit" | "bitfield" | "bitop" | "getset" | "setnx"
+            | "msetnx" | "hsetnx" | "incr" | "incrby" | "incrbyfloat" | "decr" | "decrby"
+            | "hincrby" | "hincrbyfloat" | "zincrby" | "zunionstore" | "zinterstore" => true,
+            "set" => has_option(2, ["nx", "get"]),
+            "zadd" => has_option(1, ["nx", "incr"]),
+            _ => false,
+        }
+    }
+
     /// Whether it may reach keys of the database that it does not name.
     #[must_use]
     pub fn reaches_all_keys(&self) -> bool {

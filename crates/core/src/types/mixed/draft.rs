@@ -127,6 +127,7 @@ impl<'a> Draft<'a> {
             return Err(Refusal::RegionTooOld.because(detail).into());
         }
         self.drawn = call.seed;
+        let (is_removal, is_derived) = (call.is_removal(self.now_ms), call.is_read_modify_write());
         self.effort.has_written.set(false);
         match call.command.run(self, &call.arguments) {
             Err(Fault::Error(error)) if self.effort.has_written.get() => {
@@ -134,11 +135,12 @@ impl<'a> Draft<'a> {
                 Err(Rejection::InvalidValue(why.to_owned()).into())
             }
             Err(Fault::Error(error)) => Ok(Reply::Error(error)),
-            Ok(reply) if call.is_removal(self.now_ms) => {
+            Ok(reply) if is_removal || is_derived => {
                 let scope = self.scope;
                 for root in call.keys().flat_map(|name| scope.locate(name)) {
                     if let Some(key) = self.keys.get_mut(&root) {
-                        key.is_removal_target = true;
+                        key.is_removal_target |= is_removal;
+                        key.is_derived |= is_derived;
                     }
                 }
                 Ok(reply)
@@ -178,7 +180,9 @@ impl<'a> Draft<'a> {
     /// When one cannot be read.
     pub fn finds_unchanged(&mut self, watched: &[Watched]) -> Outcome<bool> {
         for Watched { root, tag } in watched {
-            if self.at(root.clone())?.tag() != *tag {
+            let key = self.at(root.clone())?;
+            key.is_derived = true;
+            if key.tag() != *tag {
                 return Ok(false);
             }
         }
@@ -204,7 +208,11 @@ impl<'a> Draft<'a> {
     pub fn into_intents(self) -> Outcome<Vec<Intent>> {
         let mut intents = Vec::new();
         for key in self.keys.into_values() {
-            intents.extend(key.into_intents()?);
+            let is_derived = key.is_derived && self.level >= Level::READ_MODIFY_WRITES;
+            intents.extend(key.into_intents()?.into_iter().map(|intent| Intent {
+                is_derived,
+                ..intent
+            }));
         }
         Ok(intents)
     }
@@ -338,8 +346,8 @@ fn read<'a>(
 ) -> Outcome<KeyDraft<'a>> {
     let lens = space.lens(&root.collection)?;
     let stored: Box<dyn Stored> = match lens.spec.data_type {
-        DataType::Mixed => Box::new(MixedKey::read(space, root)?),
-        _ => Box::new(TypedKey::read(space, lens, root)?),
+        DataType::Mixed => Box::new(MixedKey::read(space, root, now_ms)?),
+        _ => Box::new(TypedKey::read(space, lens, root, now_ms)?),
     };
     Ok(KeyDraft::new(stored, Rc::clone(effort), now_ms))
 }

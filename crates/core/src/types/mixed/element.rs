@@ -5,8 +5,10 @@ use std::sync::{Arc, LazyLock};
 use bytes::{Buf as _, Bytes};
 use twox_hash::XxHash3_128;
 
+use super::decimal::Decimal;
 use super::stream::StreamId;
 use super::{Reply, numbers};
+use crate::counter::Fraction;
 use crate::path::read_segment;
 use crate::{Content, Path, Slot, SlotWrite, Value};
 
@@ -53,6 +55,8 @@ pub(super) struct Edit {
     pub(super) resets: bool,
     pub(super) assigned: Option<Bytes>,
     pub(super) added: Option<i64>,
+    /// In place of `added`: the result of increments that need not be integers.
+    pub(super) sum: Option<Bytes>,
 }
 
 impl Kind {
@@ -149,15 +153,14 @@ pub(super) fn is_live(slot: &Slot) -> bool {
 impl Element {
     /// The latest value, with all that was counted on top of it.
     pub(super) fn of(kind: Kind, id: &Bytes, slot: &Slot) -> Option<Element> {
-        let live = slot.visible().filter(|one| one.content.is_live());
-        let latest = live.max_by_key(|one| (one.written().millis(), one.as_partner().rank()));
-        let mut value = latest.map(|version| match &version.content {
-            Content::Value(value) => value.data.clone(),
-            Content::Object | Content::Tombstone => Bytes::new(),
-        });
+        let mut value = latest_value(slot);
         if slot.counter.is_live() {
             let base = value.unwrap_or_else(|| "0".into());
-            value = Some(counted(kind, &base, slot.counter.value()).map_or(base, Bytes::from));
+            value = Some(
+                Decimal::of(&slot.counter)
+                    .on_top_of(kind, &base)
+                    .map_or(base, Bytes::from),
+            );
         }
         let (mut name, mut value) = (id.clone(), value?);
         if is_long(id) {
@@ -189,13 +192,14 @@ pub(super) fn listed(kind: Kind, elements: Vec<Element>, with_values: bool) -> R
     }
 }
 
-/// `None` where another region has set what is no number.
-fn counted(kind: Kind, base: &[u8], sum: i128) -> Option<String> {
-    match (kind, numbers::integer(base)) {
-        (_, Some(base)) => Some((i128::from(base) + sum).to_string()),
-        (Kind::SortedSet, None) => Some(numbers::score_text(numbers::float(base)? + sum as f64)),
-        (_, None) => numbers::decimal_sum(base, sum.to_string().as_bytes()),
-    }
+/// The value that increments are added to.
+fn latest_value(slot: &Slot) -> Option<Bytes> {
+    let live = slot.visible().filter(|one| one.content.is_live());
+    let latest = live.max_by_key(|one| (one.written().millis(), one.as_partner().rank()))?;
+    Some(match &latest.content {
+        Content::Value(value) => value.data.clone(),
+        Content::Object | Content::Tombstone => Bytes::new(),
+    })
 }
 
 impl Edit {
@@ -205,11 +209,21 @@ impl Edit {
             resets: true,
             assigned,
             added: None,
+            sum: None,
         }
     }
 
     /// A value that may be in conflict leaves a tombstone, or the ledger would depend on the order of arrival.
     pub(super) fn write(&self, kind: Kind, path: &Path, slot: &Slot, writes: &mut Vec<SlotWrite>) {
+        let mut added = self.added.map(|delta| (delta, Fraction::ZERO));
+        if let Some(sum) = &self.sum {
+            added = self.step_to(kind, slot, sum);
+            if added.is_none() {
+                Edit::replacing(self.name.clone(), Some(sum.clone()))
+                    .write(kind, path, slot, writes);
+                return;
+            }
+        }
         let is_mark = kind == Kind::Set && !is_long(&self.name);
         let assign = |content| SlotWrite::Assign {
             path: path.clone(),
@@ -233,10 +247,19 @@ impl Edit {
             None if is_mark || kind.is_sequence() => Some(SlotWrite::Drop { path: path() }),
             None => Some(assign(Content::Tombstone)),
         });
-        writes.extend(self.added.map(|delta| SlotWrite::Add {
+        writes.extend(added.map(|(delta, fraction)| SlotWrite::Add {
             path: path(),
             delta,
+            fraction,
         }));
+    }
+
+    fn step_to(&self, kind: Kind, slot: &Slot, sum: &[u8]) -> Option<(i64, Fraction)> {
+        let (base, amount) = match self.resets {
+            true => (self.assigned.clone(), Decimal::default()),
+            false => (latest_value(slot), Decimal::of(&slot.counter)),
+        };
+        amount.step_to(kind, &base.unwrap_or_else(|| "0".into()), sum)
     }
 
     fn content(&self, value: &Bytes) -> Content {

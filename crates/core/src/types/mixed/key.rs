@@ -31,6 +31,8 @@ pub(super) struct KeyDraft<'a> {
     is_written: bool,
     /// A command tried to remove the key or some of its elements.
     pub(super) is_removal_target: bool,
+    /// The values that are written may depend on what was read.
+    pub(super) is_derived: bool,
     expires: Option<u64>,
     says_expiry: bool,
 }
@@ -91,6 +93,7 @@ impl<'a> KeyDraft<'a> {
             is_cleared: has_expired,
             is_written: false,
             is_removal_target: false,
+            is_derived: false,
             says_expiry: false,
         }
     }
@@ -210,14 +213,17 @@ impl<'a> KeyDraft<'a> {
         })
     }
 
-    /// Counts on top of what is there, which then shows `sum`.
-    pub(super) fn add(&mut self, name: &Bytes, delta: i64, sum: Bytes) -> Outcome<()> {
+    /// Counts on top of what is there, which then shows `sum`. `delta` is given if the arithmetic was on integers.
+    pub(super) fn add(&mut self, name: &Bytes, delta: Option<i64>, sum: Bytes) -> Outcome<()> {
         let mut edit = self
             .edited(name)
             .map(|it| it.edit.clone())
             .unwrap_or_default();
-        (edit.name, edit.added) = (name.clone(), edit.added.unwrap_or(0).checked_add(delta));
-        if edit.added.is_none() || element::is_long(name) {
+        let delta = delta.filter(|_| edit.sum.is_none());
+        edit.name = name.clone();
+        edit.added = delta.and_then(|delta| edit.added.unwrap_or(0).checked_add(delta));
+        edit.sum = delta.is_none().then(|| sum.clone());
+        if (delta.is_some() && edit.added.is_none()) || element::is_long(name) {
             return self.put(name, sum).map(drop);
         }
         self.edit(edit, self.get(name)?.as_ref(), Some(sum))
@@ -456,6 +462,7 @@ impl<'a> KeyDraft<'a> {
         let is_present = self.exists();
         let expiry = self
             .expires
+            .filter(|_| self.says_expiry || !self.stored.restarts_expiry())
             .map(Expiry::At)
             .or(self.says_expiry.then_some(Expiry::Never));
         let elements = (self.changes.into_iter()).flat_map(|(kind, changes)| {

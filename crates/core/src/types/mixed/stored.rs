@@ -8,6 +8,7 @@ use prost::Message as _;
 
 use super::element::{self, Edit, Element, Kind};
 use super::index::{self, Summary};
+use super::remainder::Remainder;
 use super::{Change, Outcome};
 use crate::expiry::Expiry;
 use crate::extent::{Extent, Removals};
@@ -103,6 +104,10 @@ pub(super) trait Stored {
         None
     }
     fn expires(&self) -> Option<u64>;
+    /// Whether a write that sets no expiry gets its collection's default, instead of keeping the key's.
+    fn restarts_expiry(&self) -> bool {
+        false
+    }
     /// Of the values that it keeps in memory.
     fn held_bytes(&self) -> usize;
     /// It may leave out what a string hides.
@@ -132,10 +137,16 @@ pub(super) struct MixedKey<'a> {
     string: Slot,
     /// Not read while there is a string.
     summary: Option<Summary>,
+    /// Replaces the index while a part of the key is outlived.
+    remainder: Option<Remainder>,
 }
 
 impl<'a> MixedKey<'a> {
-    pub(super) fn read(space: &'a dyn Keyspace, root: SlotName) -> Outcome<MixedKey<'a>> {
+    pub(super) fn read(
+        space: &'a dyn Keyspace,
+        root: SlotName,
+        now_ms: u64,
+    ) -> Outcome<MixedKey<'a>> {
         let string = space.slot(&root.at(Kind::String.path(b"")))?;
         let mut key = MixedKey {
             space,
@@ -143,6 +154,7 @@ impl<'a> MixedKey<'a> {
             marks: Slot::default(),
             string,
             summary: None,
+            remainder: None,
         };
         if !element::is_live(&key.string) {
             key.summary = Some(key.read_summary()?);
@@ -150,7 +162,23 @@ impl<'a> MixedKey<'a> {
         if !key.parts().is_empty() {
             key.marks = space.slot(&key.root)?;
         }
+        if let Some(outlived) = key.marks.outlived(now_ms) {
+            outlived.hide(&Path::root(), &mut key.marks);
+            outlived.hide(&Kind::String.path(b""), &mut key.string);
+            let remainder = Remainder::read(space, &key.root, outlived)?;
+            key.summary = Some(remainder.summary());
+            key.remainder = Some(remainder);
+        }
         Ok(key)
+    }
+
+    fn slot(&self, path: Path) -> Outcome<Slot> {
+        let at = self.root.at(path);
+        let mut slot = self.space.slot(&at)?;
+        if let Some(remainder) = &self.remainder {
+            remainder.outlived.hide(&at.path, &mut slot);
+        }
+        Ok(slot)
     }
 
     fn read_summary(&self) -> Outcome<Summary> {
@@ -216,7 +244,7 @@ impl<'a> MixedKey<'a> {
                     if edited.contains(&path) {
                         continue;
                     }
-                    let slot = self.space.slot(&self.root.at(path.clone()))?;
+                    let slot = self.slot(path.clone())?;
                     if !bulk.absorbs(&path, &slot) {
                         Edit::replacing(id, None).write(kind, &path, &slot, writes);
                     }
@@ -229,8 +257,8 @@ impl<'a> MixedKey<'a> {
             }
         }
         bulk.finish(Path::root(), writes);
-        // A draft holds the lists of all its keys at once. The root needs one more write.
-        writes.shrink_to(writes.len() + 1);
+        // A draft holds the lists of all its keys at once. The root needs up to two more writes.
+        writes.shrink_to(writes.len() + 2);
         Ok(removals)
     }
 
@@ -244,12 +272,7 @@ impl<'a> MixedKey<'a> {
         match kind {
             Kind::String => edit.write(kind, path, &self.string, writes),
             _ if self.lacks(kind) => edit.write(kind, path, &Slot::default(), writes),
-            _ => edit.write(
-                kind,
-                path,
-                &self.space.slot(&self.root.at(path.clone()))?,
-                writes,
-            ),
+            _ => edit.write(kind, path, &self.slot(path.clone())?, writes),
         }
         Ok(())
     }
@@ -265,6 +288,7 @@ impl Stored for MixedKey<'_> {
             .siblings
             .iter()
             .map(|one| one.content.value_bytes())
+            .chain(self.remainder.as_ref().map(Remainder::held_bytes))
             .sum()
     }
 
@@ -283,11 +307,14 @@ impl Stored for MixedKey<'_> {
         Ok(match kind {
             Kind::String => Element::of(kind, id, &self.string),
             _ if self.lacks(kind) => None,
-            _ => Element::of(kind, id, &self.space.slot(&self.root.at(kind.path(id)))?),
+            _ => Element::of(kind, id, &self.slot(kind.path(id))?),
         })
     }
 
     fn rows(&self, kind: Kind, span: &Span) -> Outcome<Vec<Bytes>> {
+        if let Some(remainder) = &self.remainder {
+            return Ok(remainder.rows(kind, span));
+        }
         match kind {
             Kind::String => Ok(vec![Bytes::new()]),
             _ => self.space.rows(
@@ -314,6 +341,13 @@ impl Stored for MixedKey<'_> {
         } else {
             Removals::default()
         };
+        // The mark that follows then starts a new lifetime.
+        if edits.is_cleared
+            && edits.is_present
+            && self.space.lens(&self.root.collection)?.level >= Level::LIFETIMES
+        {
+            writes.push(SlotWrite::Drop { path: Path::root() });
+        }
         let path = Path::root();
         writes.extend(match edits.is_present {
             true => edits.expiry.map(|_| SlotWrite::Mark { path }),

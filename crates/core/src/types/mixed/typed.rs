@@ -14,7 +14,7 @@ use crate::intent::{Action, Intent, Rejection};
 use crate::state::SlotName;
 use crate::types::{self, FieldKind};
 use crate::view::{self, Answer, Lens};
-use crate::{CollectionSpec, DataType, Path, Policy, UpdateDelete, Value};
+use crate::{CollectionSpec, DataType, Level, Path, Policy, UpdateDelete, Value};
 
 pub(super) struct TypedKey {
     root: SlotName,
@@ -23,6 +23,7 @@ pub(super) struct TypedKey {
     expires: Option<u64>,
     /// Whether its collection says when keys expire.
     has_default_expiry: bool,
+    level: Level,
     tag: u64,
     parts: Vec<index::Part>,
     /// By id.
@@ -34,7 +35,12 @@ pub(super) struct TypedKey {
 }
 
 impl TypedKey {
-    pub(super) fn read(space: &dyn Keyspace, lens: Lens<'_>, root: SlotName) -> Outcome<TypedKey> {
+    pub(super) fn read(
+        space: &dyn Keyspace,
+        lens: Lens<'_>,
+        root: SlotName,
+        now_ms: u64,
+    ) -> Outcome<TypedKey> {
         let (kind, spec) = (kind_of(lens.spec)?, showing_one(lens.spec));
         let lens = Lens {
             spec: &spec,
@@ -44,12 +50,18 @@ impl TypedKey {
         if !spec.data_type.is_one_slot() {
             slots.extend(space.below(&root)?);
         }
+        if let Some(outlived) = slots[0].1.outlived(now_ms) {
+            for (path, slot) in &mut slots {
+                outlived.hide(path, slot);
+            }
+        }
         let mut key = TypedKey {
             root,
             data_type: spec.data_type,
             kind,
             expires: expiry::of_key(&slots),
             has_default_expiry: spec.rules.expires_after_ms.is_some(),
+            level: lens.level,
             tag: index::hash(&view::fingerprint(&slots).to_be_bytes()),
             parts: vec![index::Part::default(); kind as usize],
             elements: BTreeMap::new(),
@@ -104,7 +116,12 @@ impl TypedKey {
             .get(&element::id(&edit.name))
             .filter(|_| !is_cleared);
         let kept = stored.filter(|_| !edit.resets).map(|it| &it.value);
-        let mut value = edit.assigned.as_ref().or(kept).cloned();
+        let mut value = edit
+            .sum
+            .as_ref()
+            .or(edit.assigned.as_ref())
+            .or(kept)
+            .cloned();
         if let Some(added) = edit.added {
             let base = value.and_then(|base| numbers::integer(&base)).unwrap_or(0);
             value = Some(base.saturating_add(added).to_string().into());
@@ -156,6 +173,10 @@ impl Stored for TypedKey {
 
     fn expires(&self) -> Option<u64> {
         self.expires
+    }
+
+    fn restarts_expiry(&self) -> bool {
+        self.has_default_expiry && self.level >= Level::REDIS_RENEWALS
     }
 
     fn held_bytes(&self) -> usize {

@@ -216,6 +216,7 @@ fn put(size: usize) -> Operation {
         context: None,
         writes: vec![write].into(),
         lineage: None,
+        merging: Default::default(),
         expires: None,
     }
 }

@@ -161,7 +161,11 @@ impl Expiry {
     fn is_register_alive(&self, store: &Trio, place: usize) -> bool {
         let is_put = |entry: &&Entry| {
             let mut operations = entry.operations.iter();
-            operations.any(|one| one.collection == self.collections[0].name && !one.is_expiry())
+            operations.any(|one| {
+                one.collection == self.collections[0].name
+                    && !one.is_expiry()
+                    && !one.is_retraction()
+            })
         };
         let puts = Vec::from_iter(store.written_within(store.applied(place)).filter(is_put));
         let mut last = puts

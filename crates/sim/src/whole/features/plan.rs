@@ -4,7 +4,7 @@ use clap::ValueEnum;
 
 use super::Options;
 use super::audits::Audit;
-use super::collection::{Change, Collection, Kind, Placement};
+use super::collection::{Change, Collection, Placement};
 use super::defects::{Defect, FIXED};
 use super::faults::Fault;
 use crate::dice::Dice;
@@ -114,26 +114,8 @@ impl Plan {
         self.defect == Some(defect)
     }
 
-    pub(super) fn writes_with_redis(&self, collection: &Collection) -> bool {
-        collection.ttl_ms.is_none()
-            || collection.kind.is_mixed()
-            || collection.kind.is_single_valued()
-            || self.allows(Defect::RedisDoesNotRenew)
-    }
-
     fn without_defects(&self, mut collection: Collection) -> Collection {
-        if collection.kind == Kind::Document
-            && !self.is_ordered(&collection)
-            && !self.allows(Defect::DeletedFieldReturns)
-        {
-            // A write to an expired Document deletes it first.
-            (collection.has_deletes, collection.ttl_ms) = (false, None);
-        }
-        if self.fault == Fault::WrongClock && !self.allows(Defect::ExpiryWithWrongClock)
-            || collection.kind.is_mixed()
-                && !self.is_ordered(&collection)
-                && !self.allows(Defect::RedisKeyLifetimes)
-        {
+        if self.fault == Fault::WrongClock && !self.allows(Defect::ExpiryWithWrongClock) {
             collection.ttl_ms = None;
         }
         if collection.placement == Placement::Majority

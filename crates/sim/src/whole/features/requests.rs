@@ -102,21 +102,23 @@ pub(super) fn redis_command(
     if !kind.supports_redis() || collection.keeps_siblings && matches!(action, Action::Read(_)) {
         return None;
     }
-    if matches!(action, Action::Write(_) | Action::Create(_))
-        && !world.plan.writes_with_redis(collection)
-    {
-        return None;
-    }
-    let is_set = matches!(kind, Kind::Set | Kind::RedisSet);
+    // The keys of a Mixed collection differ in their Redis type.
+    let is_hash = kind == Kind::Map || kind == Kind::RedisSet && key == 1;
+    let is_sorted = kind == Kind::RedisSet && key == 2;
+    let is_set = kind == Kind::Set || kind == Kind::RedisSet && key == 0;
+    let is_field = kind == Kind::RedisCounter && key == 1;
     let command = match *action {
-        Action::Write(item)
-            if kind == Kind::RedisCounter && world.plan.allows(Defect::FractionalIncrements) =>
-        {
+        Action::Write(item) if is_field => format!("HINCRBYFLOAT {name} n {}.001", 1_u64 << item),
+        Action::Write(item) if has_fractions(kind, key) => {
             format!("INCRBYFLOAT {name} {}.001", 1_u64 << item)
         }
+        Action::Write(item) if is_sorted => format!("ZADD {name} 0.5 {}", item_name(key, item)),
+        Action::Remove(item) if is_sorted => format!("ZREM {name} {}", item_name(key, item)),
+        Action::Read(_) if is_sorted => format!("ZRANGE {name} 0 -1"),
+        Action::Read(_) if is_field => format!("HGET {name} n"),
         Action::Write(item) if kind.is_counter() => format!("INCRBY {name} {}", 1_u64 << item),
         Action::Write(item) if is_set => format!("SADD {name} {}", item_name(key, item)),
-        Action::Write(item) if kind == Kind::Map => {
+        Action::Write(item) if is_hash => {
             format!("HSET {name} {} x", item_name(key, item))
         }
         Action::Write(item) => format!("SET {name} {}", item_name(key, item)),
@@ -132,7 +134,7 @@ pub(super) fn redis_command(
         }
         Action::Delete => format!("DEL {name}"),
         Action::Read(_) if is_set => format!("SMEMBERS {name}"),
-        Action::Read(_) if kind == Kind::Map => format!("HKEYS {name}"),
+        Action::Read(_) if is_hash => format!("HKEYS {name}"),
         Action::Read(_) => format!("GET {name}"),
         Action::Touch
         | Action::Drop
@@ -142,6 +144,7 @@ pub(super) fn redis_command(
     };
     Some(
         match (action, collection.ttl_ms.filter(|_| kind.is_mixed())) {
+            (Action::Write(item), ttl_ms) if item.is_multiple_of(3) => as_script(&command, ttl_ms)?,
             (Action::Write(_) | Action::Create(_), Some(ms)) if kind == Kind::RedisString => {
                 format!("{command} PX {ms}")
             }
@@ -151,12 +154,42 @@ pub(super) fn redis_command(
     )
 }
 
+/// A script that runs a command on one key, and then sets the TTL.
+fn as_script(command: &str, ttl_ms: Option<u64>) -> Option<String> {
+    let (name, arguments) = command.split_once(' ')?;
+    let expire = ttl_ms
+        .map(|ms| format!("redis.call('PEXPIRE', KEYS[1], '{ms}')"))
+        .unwrap_or_default();
+    Some(format!(
+        "EVAL \"local reply = redis.call('{name}', KEYS[1], unpack(ARGV)) {expire} return reply\" 1 {arguments}"
+    ))
+}
+
+/// Whether each increment also adds a thousandth.
+fn has_fractions(kind: Kind, key: usize) -> bool {
+    kind == Kind::RedisCounter && key < 2
+}
+
+/// The decimal places of the first number in a response, if it has at most three.
+fn thousandths(body: &str) -> Option<u32> {
+    let (_, rest) = body.split_once('.').unwrap_or_default();
+    let places = rest.split(|c: char| !c.is_ascii_digit()).next()?;
+    format!("{places:0<3}")
+        .parse()
+        .ok()
+        .filter(|_| places.len() <= 3)
+}
+
 /// What a successful read has returned. The body of an absent key is empty.
 pub(super) fn parse_read(kind: Kind, key: usize, body: &str) -> Action {
     let mut numbers = body.split(|c: char| !c.is_ascii_digit() && c != '-');
     let number: i64 = numbers.find_map(|text| text.parse().ok()).unwrap_or(0);
     match kind {
         Kind::Stock => Action::ReadStock(number),
+        // No write has this item, so the model reports the wrong sum.
+        _ if has_fractions(kind, key) && thousandths(body) != Some(number.count_ones()) => {
+            Action::Read([u64::MAX].into())
+        }
         _ if kind.is_counter() => {
             Action::Read((0..64).filter(|bit| number >> bit & 1 == 1).collect())
         }

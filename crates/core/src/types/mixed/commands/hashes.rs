@@ -80,6 +80,7 @@ pub(super) fn increment_by_float(
         "ERR value is NaN or Infinity",
     )?;
     strings::add_float(
+        draft.level,
         draft.open(name, Kind::Hash)?,
         field,
         delta,

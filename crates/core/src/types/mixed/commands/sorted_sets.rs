@@ -3,6 +3,7 @@
 use bytes::Bytes;
 
 use super::Arguments;
+use crate::Level;
 use crate::types::mixed::fault::{NO_FLOAT, SYNTAX, demand};
 use crate::types::mixed::key::KeyDraft;
 use crate::types::mixed::{Draft, Kind, Outcome, Reply, Span, element, index, numbers};
@@ -51,6 +52,7 @@ pub(super) fn add(draft: &mut Draft<'_>, args: &mut Arguments<'_>) -> Outcome<Re
         .map(|[score, _]| numbers::float(score))
         .collect();
     let (scores, mut count) = (scores.ok_or(NO_FLOAT)?, 0);
+    let adds_fractions = increments && draft.level >= Level::READ_MODIFY_WRITES;
     let key = draft.open(name, Kind::SortedSet)?;
     for (given, [_, member]) in scores.into_iter().zip(pairs) {
         let before = score_of(key, member)?;
@@ -66,7 +68,8 @@ pub(super) fn add(draft: &mut Draft<'_>, args: &mut Arguments<'_>) -> Outcome<Re
             .then(|| counted_delta(before.unwrap_or(0.0), given))
             .flatten()
         {
-            Some(delta) => key.add(member, delta, text)?,
+            _ if adds_fractions => key.add(member, None, text)?,
+            Some(delta) => key.add(member, Some(delta), text)?,
             None => drop(key.put(member, text)?),
         }
         if increments {

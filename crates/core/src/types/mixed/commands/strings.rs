@@ -4,6 +4,7 @@ use bytes::Bytes;
 
 use super::Arguments;
 use super::expiring::Time;
+use crate::Level;
 use crate::types::mixed::element::Element;
 use crate::types::mixed::fault::{NO_FLOAT, NO_INTEGER, SYNTAX, demand};
 use crate::types::mixed::key::KeyDraft;
@@ -176,6 +177,7 @@ pub(super) fn increment_by_float(
     args: &mut Arguments<'_>,
 ) -> Outcome<Reply> {
     add_float(
+        draft.level,
         draft.open(args.next()?, Kind::String)?,
         &WHOLE,
         args.next()?,
@@ -196,11 +198,12 @@ pub(super) fn add_integer(
     let sum = before
         .checked_add(delta)
         .ok_or("ERR increment or decrement would overflow")?;
-    key.add(name, delta, sum.to_string().into())?;
+    key.add(name, Some(delta), sum.to_string().into())?;
     Ok(Reply::Integer(sum))
 }
 
 pub(super) fn add_float(
+    level: Level,
     key: &mut KeyDraft<'_>,
     name: &Bytes,
     delta: &[u8],
@@ -213,7 +216,16 @@ pub(super) fn add_float(
         numbers::decimal_sum(&before, delta)
             .ok_or("ERR increment would produce NaN or Infinity")?,
     );
-    key.put(name, sum.clone())?;
+    if level >= Level::READ_MODIFY_WRITES {
+        let integers = numbers::integer(&sum).zip(numbers::integer(&before));
+        key.add(
+            name,
+            integers.and_then(|(sum, before)| sum.checked_sub(before)),
+            sum.clone(),
+        )?;
+    } else {
+        key.put(name, sum.clone())?;
+    }
     Ok(sum.into())
 }
 

@@ -232,8 +232,9 @@ fn latest_expiry_ms(key: &KeyHistory<'_>, write: &Operation) -> u64 {
     let Some(ttl_ms) = key.collection.ttl_ms else {
         return u64::MAX;
     };
-    // In Redis, an expiry belongs to one lifetime of the key.
-    let is_concurrent = |other| !key.collection.kind.is_mixed() && !key.precedes(write, other);
+    // An expiry belongs to one lifetime of the key. A Document keeps the fields of any creation that its writer knew of.
+    let is_concurrent =
+        |other| key.collection.kind == Kind::Document && !key.precedes(write, other);
     let mut latest_ms = write.ended_ms();
     loop {
         let renewals = key

@@ -191,6 +191,17 @@ fn a_key_lives_until_its_last_renewal_expires() {
 }
 
 #[test]
+fn a_later_lifetime_does_not_renew_an_expired_one() {
+    for kind in [Kind::Set, Kind::Counter, Kind::RedisSet] {
+        let actions = [Write(1), read(&[1]), Write(2), read(&[1, 2])];
+        assert_eq!(
+            verdict(kind, Some(1500), &history(&actions, Some((0, 2)))),
+            "expiry"
+        );
+    }
+}
+
+#[test]
 fn a_delete_may_have_no_effect_only_on_an_expired_key() {
     let mut history = history(&[Write(1), Write(2), Delete, read(&[1, 2])], Some((1, 2)));
     assert_eq!(verdict(Kind::Set, Some(2000), &history), "no-resurrection");

@@ -1,0 +1,322 @@
+//! An expiry applies to one lifetime of a key; from level 10 on. See docs/develop/expiry.md.
+//!
+//! Concurrent root versions can belong to different lifetimes. One is *outlived* if it has expired without a renewal, and the
+//! key exists only because of a write that was made after that expiry.
+//!
+//! Invariant: readers hide exactly what [`Outlived::removal`] removes. Hiding stores nothing, so a renewal that arrives late
+//! restores the data. As with a whole key, only a client's write or garbage collection makes the expiry final.
+
+use crate::content::Content;
+use crate::counter::Floor;
+use crate::entry::{Operation, SlotWrite};
+use crate::expiry::Expires;
+use crate::ids::Dot;
+use crate::intent::Intent;
+use crate::level::Level;
+use crate::path::Path;
+use crate::provenance::Keeps;
+use crate::retries::{Retracted, Retraction};
+use crate::returning;
+use crate::slot::{Slot, Version};
+use crate::state::{ReadState, SlotName};
+use crate::version_vector::VersionVector;
+use crate::writer::{Failure, Keyed};
+
+/// Identifies a lifetime by the hybrid time of the write that created the key. A write that sees several lifetimes joins them
+/// into a range. Ranges that overlap by chance count as one lifetime, which keeps data instead of losing it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Lifetime {
+    /// The earliest creation, or 0 if none was recorded.
+    pub(crate) first: u64,
+    /// The latest creation.
+    pub(crate) last: u64,
+    /// The mark only records when a key without an expiry was changed. A concurrent expiry after that time applies.
+    pub(crate) is_passive: bool,
+}
+
+/// What a root mark stores about its lifetime.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Life {
+    /// The lifetime.
+    pub lifetime: Lifetime,
+    /// Covers the earlier writes that expire with the mark. Empty if the mark does not expire.
+    pub seen: VersionVector,
+}
+
+/// The outlived part of a key.
+#[derive(Debug, Clone)]
+pub struct Outlived {
+    /// The latest of its expiry times.
+    pub expires: Expires,
+    data: Data,
+}
+
+#[derive(Debug, Clone)]
+enum Data {
+    /// Root versions of a Register or Document. A Document shows only the fields that belong to its remaining versions.
+    Roots(Vec<Dot>),
+    /// For the types with root marks: all that this vector covers.
+    Covered(VersionVector),
+}
+
+impl Lifetime {
+    /// Of a Counter, Set or Map that was written without a mark.
+    pub(crate) const UNRECORDED: Lifetime = Lifetime {
+        first: 0,
+        last: 0,
+        is_passive: false,
+    };
+
+    /// Whether it includes no write that had no mark.
+    pub(crate) fn is_recorded(self) -> bool {
+        self.first > 0
+    }
+}
+
+impl Slot {
+    /// What is outlived at `now_ms`, given a key's root.
+    #[must_use]
+    pub fn outlived(&self, now_ms: u64) -> Option<Outlived> {
+        self.siblings.iter().find_map(Version::expires)?;
+        if self.siblings.len() < 2 || self.is_damaged {
+            return None;
+        }
+        let live = self.visible().filter(|v| v.content.is_live());
+        let cutoff_ms = live.map(|v| v.written().millis()).max()?.min(now_ms);
+        let (mut ended, mut kept): (Vec<&Version>, Vec<&Version>) = self
+            .visible()
+            .filter(|v| v.content.is_live() || v.provenance.expires.is_some())
+            .partition(|v| v.provenance.expires.is_some_and(|at| at <= cutoff_ms));
+        while let Some(place) = ended
+            .iter()
+            .position(|old| kept.iter().any(|new| renews(new, old)))
+        {
+            kept.push(ended.remove(place));
+        }
+        let expires = ended.iter().copied().filter_map(Version::expires).max()?;
+        if kept.iter().all(|v| v.lifetime().is_none()) {
+            let data = Data::Roots(ended.iter().map(|v| v.dot).collect());
+            return kept
+                .iter()
+                .any(|v| v.content.is_live())
+                .then_some(Outlived { expires, data });
+        }
+        let (early, kept): (Vec<&Version>, Vec<&Version>) =
+            kept.into_iter().partition(|v| v.yields_to(expires));
+        ended.extend(
+            early
+                .into_iter()
+                .filter(|old| !kept.iter().any(|new| shares_lifetime(new, old))),
+        );
+        let mut covered = VersionVector::new();
+        for mark in ended {
+            covered.merge(&mark.provenance.life.as_ref()?.seen);
+            covered.raise(mark.dot);
+        }
+        let is_separate = !kept.is_empty() && kept.iter().all(|v| !covered.covers(v.dot));
+        is_separate.then_some(Outlived {
+            expires,
+            data: Data::Covered(covered),
+        })
+    }
+
+    /// When garbage collection next has work on the key of this root.
+    #[must_use]
+    pub fn next_expiry(&self) -> Option<Expires> {
+        self.outlived(u64::MAX)
+            .map(|part| part.expires)
+            .or_else(|| self.expires())
+    }
+}
+
+impl Outlived {
+    /// The vector that covers it, in a type with root marks.
+    pub(crate) fn covered(&self) -> Option<&VersionVector> {
+        match &self.data {
+            Data::Covered(covered) => Some(covered),
+            Data::Roots(_) => None,
+        }
+    }
+
+    /// Takes the outlived data out of a copy of one of the key's slots.
+    pub fn hide(&self, path: &Path, slot: &mut Slot) {
+        match &self.data {
+            Data::Roots(dots) if path.is_root() => {
+                for dot in dots {
+                    Retraction::Version(*dot, Retracted::Removed).apply(slot);
+                }
+            }
+            Data::Roots(_) => {}
+            Data::Covered(covered) => {
+                let floors = covered_floors(covered, slot);
+                slot.counter.reset(&floors);
+                slot.siblings.retain(|v| !covered.covers(v.dot));
+            }
+        }
+    }
+
+    /// The operation that removes the outlived data, and the number of slots that it reads.
+    ///
+    /// # Errors
+    /// When the state cannot be read.
+    pub fn removal<S: ReadState>(
+        &self,
+        state: &S,
+        root: &SlotName,
+    ) -> Result<(Operation, usize), S::Error> {
+        let covered = match &self.data {
+            Data::Covered(covered) => covered,
+            Data::Roots(dots) => {
+                let retract = |dot: &Dot| Retraction::Version(*dot, Retracted::Removed).write(root);
+                return Ok((root.operation(dots.iter().map(retract).collect()), 1));
+            }
+        };
+        let mut writes = vec![SlotWrite::Sweep {
+            path: Path::root(),
+            tombstones: VersionVector::new(),
+        }];
+        let mut reset = |path: Path, slot: Slot| {
+            let floors = covered_floors(covered, &slot);
+            if !floors.is_empty() {
+                writes.push(SlotWrite::Reset { path, floors });
+            }
+        };
+        reset(Path::root(), state.slot(root)?);
+        let slots = 1 + state.each_below(root, &mut reset)?;
+        let operation = Operation {
+            context: Some(covered.clone()),
+            expires: Some(self.expires.at),
+            ..root.operation(writes)
+        };
+        Ok((operation, slots))
+    }
+}
+
+impl Operation {
+    /// Whether it is an expiry that may leave a later lifetime of the key.
+    #[must_use]
+    pub fn ends_one_lifetime(&self) -> bool {
+        self.is_expiry() && self.context.is_some()
+    }
+}
+
+impl Version {
+    pub(crate) fn lifetime(&self) -> Option<Lifetime> {
+        self.provenance.life.as_ref().map(|life| life.lifetime)
+    }
+
+    pub(crate) fn expires(&self) -> Option<Expires> {
+        Some(Expires {
+            at: self.provenance.expires?,
+            origin: self.dot.replica,
+        })
+    }
+
+    /// Whether this mark has no expiry of its own, and accepts a concurrent one.
+    pub(crate) fn yields_to(&self, expires: Expires) -> bool {
+        self.is_passive() && self.written().millis() < expires.at
+    }
+
+    fn is_passive(&self) -> bool {
+        self.lifetime().is_some_and(|lifetime| lifetime.is_passive)
+    }
+}
+
+/// Whether a new mark leaves an observed one in place. Otherwise a change of an element would weaken an earlier `PERSIST`.
+pub(crate) fn spares(new: &Version, old: &Version) -> bool {
+    new.is_passive() && !old.is_passive() && old.provenance.expires.is_none() && old.dot != new.dot
+}
+
+/// The lifetime of the root mark among `writes`. Adds a passive mark to a Redis write that has none.
+pub(crate) fn decide<S: ReadState>(
+    keyed: &Keyed<'_, S>,
+    intent: &Intent,
+    writes: &mut Vec<SlotWrite>,
+) -> Result<Option<Lifetime>, Failure<S::Error>> {
+    let data_type = keyed.lens.spec.data_type;
+    if keyed.entry.level < Level::LIFETIMES || !data_type.has_plain_keys() {
+        return Ok(None);
+    }
+    let is_cleared = writes
+        .iter()
+        .any(|write| matches!(write, SlotWrite::Drop { path } if path.is_root()));
+    let is_passive = !writes.iter().any(SlotWrite::sets_expiry);
+    if is_passive {
+        if !data_type.is_drafted(&intent.action)
+            || is_cleared
+            || writes.iter().all(SlotWrite::deletes)
+        {
+            return Ok(None);
+        }
+        writes.push(SlotWrite::Mark { path: Path::root() });
+    }
+    let (root, time) = (keyed.slot(&Path::root())?, keyed.entry.time.0);
+    let now_ms = returning::written(keyed.entry).millis();
+    let ranges = root.siblings.iter().map(|mark| {
+        mark.lifetime()
+            .map_or((0, time), |one| (one.first, one.last))
+    });
+    let (first, last) = match ranges.reduce(|a, b| (a.0.min(b.0), a.1.max(b.1))) {
+        _ if is_cleared || root.expires().is_some_and(|expires| expires.at <= now_ms) => {
+            (time, time)
+        }
+        Some(joined) => joined,
+        None if is_passive || has_unmarked_data(keyed, &root)? => (0, time),
+        None => (time, time),
+    };
+    Ok(Some(Lifetime {
+        first,
+        last,
+        is_passive,
+    }))
+}
+
+fn has_unmarked_data<S: ReadState>(
+    keyed: &Keyed<'_, S>,
+    root: &Slot,
+) -> Result<bool, Failure<S::Error>> {
+    let data_type = keyed.lens.spec.data_type;
+    if data_type.is_one_slot() || !data_type.has_expiry_marks() {
+        return Ok(root.counter.is_live());
+    }
+    let is_live = |slot: &Slot| slot.has_live_sibling() || slot.counter.is_live();
+    keyed
+        .state
+        .any_below(&keyed.root, &is_live)
+        .map_err(Failure::State)
+}
+
+/// Whether `new` extends the life of the concurrent version `old`.
+fn renews(new: &Version, old: &Version) -> bool {
+    let is_in_time = old
+        .provenance
+        .expires
+        .is_none_or(|at| new.written().millis() < at);
+    !new.is_passive() && (is_in_time || shares_lifetime(new, old))
+}
+
+/// True in case of doubt, and therefore for all versions of earlier levels.
+fn shares_lifetime(new: &Version, old: &Version) -> bool {
+    if let (Some(a), Some(b)) = (new.lifetime(), old.lifetime()) {
+        return a.first <= b.last && b.first <= a.last;
+    }
+    let births = &old.provenance.births;
+    new.provenance.level < Level::LIFETIMES
+        || match &old.content {
+            // A merge function combines the changes of all versions.
+            Content::Value(_) => matches!(old.provenance.keeps, Keeps::Changes(_)),
+            Content::Object | Content::Tombstone => {
+                births.is_empty()
+                    || births
+                        .iter()
+                        .any(|birth| new.provenance.births.iter().any(|other| other == birth))
+            }
+        }
+}
+
+/// An origin's sum cannot be split, so it stays if it includes a later increment.
+pub(crate) fn covered_floors(covered: &VersionVector, slot: &Slot) -> Vec<Floor> {
+    let mut floors = slot.counter.floors();
+    floors.retain(|floor| covered.covers(Dot::new(floor.replica, floor.position.seq)));
+    floors
+}

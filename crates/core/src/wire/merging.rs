@@ -1,0 +1,81 @@
+//! The bytes of merge options and lifetimes, in entries and records. Field numbers are never reused.
+
+use crate::entry::Merging;
+use crate::lifetime::Lifetime;
+
+/// The messages.
+pub(super) mod pb {
+    use prost::Message;
+
+    /// How an operation merges.
+    #[derive(Clone, Copy, PartialEq, Message)]
+    pub struct Merging {
+        #[prost(message, optional, tag = "1")]
+        pub(super) lifetime: Option<Lifetime>,
+        #[prost(bool, tag = "2")]
+        pub(super) is_derived: bool,
+        #[prost(bool, tag = "3")]
+        pub(super) counts_deletes: bool,
+    }
+
+    /// One lifetime of a key.
+    #[derive(Clone, Copy, PartialEq, Message)]
+    pub struct Lifetime {
+        #[prost(fixed64, tag = "1")]
+        pub(super) first: u64,
+        #[prost(uint64, tag = "2")]
+        pub(super) span: u64,
+        #[prost(bool, tag = "3")]
+        pub(super) is_passive: bool,
+    }
+}
+
+impl From<Merging> for Option<pb::Merging> {
+    fn from(merging: Merging) -> Self {
+        let Merging {
+            lifetime,
+            is_derived,
+            counts_deletes,
+        } = merging;
+        (merging != Merging::default()).then(|| pb::Merging {
+            lifetime: lifetime.map(Into::into),
+            is_derived,
+            counts_deletes,
+        })
+    }
+}
+
+impl From<pb::Merging> for Merging {
+    fn from(message: pb::Merging) -> Self {
+        Merging {
+            lifetime: message.lifetime.map(Into::into),
+            is_derived: message.is_derived,
+            counts_deletes: message.counts_deletes,
+        }
+    }
+}
+
+impl From<Lifetime> for pb::Lifetime {
+    fn from(lifetime: Lifetime) -> Self {
+        let Lifetime {
+            first,
+            last,
+            is_passive,
+        } = lifetime;
+        pb::Lifetime {
+            first,
+            span: last.saturating_sub(first),
+            is_passive,
+        }
+    }
+}
+
+impl From<pb::Lifetime> for Lifetime {
+    fn from(message: pb::Lifetime) -> Self {
+        Lifetime {
+            first: message.first,
+            last: message.first.saturating_add(message.span),
+            is_passive: message.is_passive,
+        }
+    }
+}

@@ -1,0 +1,173 @@
+//! An expiry applies to one lifetime of a key, in every data type.
+
+use atoll_core::expiry::{self, Expires, Expiry};
+use atoll_core::intent::Intent;
+use atoll_core::view::Answer;
+use atoll_core::{Value, types};
+use atoll_store::{Command, Upkeep, query, records};
+
+use super::commands::{at, intent, key, name, patch, put};
+use super::redis_clients::Pair;
+
+/// A key, a write of the item `#`, and a read that lists or sums the items.
+const TYPES: [(&str, &str, &str); 9] = [
+    ("k", "hset k # x", "hkeys k"),
+    ("k", "sadd k #", "smembers k"),
+    ("k", "zincrby k 0.5 #", "zrange k 0 -1"),
+    ("k", "rpush k #", "lrange k 0 -1"),
+    ("k", "incrby k #", "get k"),
+    ("c:k", "incrby c:k #", "get c:k"),
+    ("s:k", "sadd s:k #", "smembers s:k"),
+    ("m:k", "hset m:k # x", "hkeys m:k"),
+    ("m:k", "hincrby m:k n #", "hget m:k n"),
+];
+
+/// The items 1 and 2 expire at 100. Region 1 has not seen item 2, and creates the key again with item 4.
+fn recreated(key: &str, write: &str) -> Pair {
+    let mut pair = Pair::new(None);
+    pair.run(
+        0,
+        10,
+        &format!("{}; pexpire {key} 90", write.replace('#', "1")),
+    );
+    pair.0.settle();
+    pair.run(0, 20, &write.replace('#', "2"));
+    pair.run(1, 200, &write.replace('#', "4"));
+    pair
+}
+
+fn sum(items: &str) -> u64 {
+    items
+        .split(' ')
+        .map(|item| item.parse::<u64>().unwrap())
+        .sum()
+}
+
+fn collect_garbage(pair: &mut Pair, ms: u64) {
+    pair.0.tell_stable(0);
+    let region = pair.0.seats[0].region();
+    let before = Expires {
+        at: at(ms).millis(),
+        origin: region.replica(),
+    };
+    let due = records::expiry::due(&**region.engine(), before, b"").unwrap();
+    let group = pair
+        .0
+        .apply(0, Command::Upkeep(Upkeep::Expire { now: at(ms), due }));
+    assert_eq!(group.expired, 1);
+}
+
+#[test]
+fn expired_items_never_join_a_later_key() {
+    for (key, write, read) in TYPES {
+        for ttl in [format!("pexpire {key} 900"), format!("persist {key}")] {
+            let mut pair = recreated(key, write);
+            pair.run(1, 200, &ttl);
+            pair.0.deliver(0, 1, usize::MAX);
+            assert_eq!(pair.read(1, 300, read), "4", "{write}");
+            assert_eq!(pair.merged(300, read), "4", "{write}");
+            pair.run(0, 400, &write.replace('#', "8"));
+            assert_eq!(sum(&pair.merged(500, read)), 12, "{write}");
+        }
+    }
+}
+
+#[test]
+fn garbage_collection_removes_only_the_outlived_part() {
+    for (key, write, read) in TYPES {
+        let mut pair = recreated(key, write);
+        // A reader hides nothing before the expiry, even if a writer's clock is ahead.
+        assert_eq!(sum(&pair.merged(50, read)), 6, "{write}");
+        collect_garbage(&mut pair, 300);
+        assert_eq!(pair.merged(50, read), "4", "{write}");
+    }
+}
+
+#[test]
+fn a_renewal_that_arrives_late_restores_hidden_items() {
+    for (key, write, read) in TYPES {
+        let mut pair = recreated(key, write);
+        pair.run(0, 90, &format!("pexpire {key} 900"));
+        pair.0.deliver(0, 1, 1);
+        assert_eq!(pair.read(1, 300, read), "4", "{write}");
+        assert_eq!(sum(&pair.merged(300, read)), 6, "{write}");
+    }
+}
+
+#[test]
+fn a_concurrent_expiry_takes_only_earlier_writes() {
+    for &(_, write, read) in &TYPES[..5] {
+        for before in ["exists k", "del k"] {
+            for (written_ms, ttl) in [(50, "-2"), (200, "-1")] {
+                let mut pair = Pair::new(None);
+                pair.run(0, 10, &write.replace('#', "1"));
+                pair.0.settle();
+                pair.run(
+                    0,
+                    20,
+                    &format!("{before}, {}; pexpire k 80", write.replace('#', "2")),
+                );
+                pair.run(1, written_ms, &write.replace('#', "4"));
+                assert_eq!(pair.merged(300, "ttl k"), ttl, "{write}");
+                assert_eq!(pair.merged(300, read) == "4", ttl == "-1", "{write}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_write_after_persist_still_overrides_a_concurrent_expiry() {
+    let mut pair = Pair::new(None);
+    pair.run(0, 10, "incr k, pexpire k 50");
+    pair.0.settle();
+    pair.run(0, 20, "pexpire k 80");
+    pair.run(1, 30, "persist k; incr k");
+    assert_eq!(pair.merged(300, "get k"), "2");
+}
+
+#[test]
+fn expired_fields_and_siblings_stay_hidden() {
+    const NEW: &str = r#"{"new":1}"#;
+    for (collection, update) in [("d", patch(r#"{"secret":1}"#)), ("r", put("2"))] {
+        let write = |action, ms| {
+            [Intent {
+                expiry: Some(Expiry::At(at(ms).millis())),
+                ..intent(collection, "k", action)
+            }]
+        };
+        let check = |pair: &mut Pair, ms| {
+            pair.0.settle();
+            for seat in &pair.0.seats {
+                let mut slots =
+                    query::slots(&**seat.engine(), &name(collection), &key("k")).unwrap();
+                expiry::hide(&mut slots, || at(ms).millis());
+                let lens = seat.region().catalog().lens(&name(collection)).unwrap();
+                assert_eq!(types::answer(&lens, &slots), Answer::One(Value::json(NEW)));
+            }
+        };
+        let mut pair = Pair::new(None);
+        pair.0.write(0, 10, &write(put(r#"{"old":1}"#), 100));
+        pair.0.settle();
+        pair.0.write(0, 20, &write(update, 100));
+        pair.0.write(1, 200, &write(put(NEW), 900));
+        check(&mut pair, 300);
+        collect_garbage(&mut pair, 300);
+        check(&mut pair, 50);
+    }
+}
+
+#[test]
+fn a_redis_write_restarts_the_default_expiry() {
+    for &(key, write, _) in &TYPES[5..] {
+        let mut pair = Pair::new(Some(100));
+        pair.run(0, 10, &write.replace('#', "1"));
+        pair.run(0, 60, &write.replace('#', "2"));
+        assert_eq!(pair.merged(60, &format!("pttl {key}")), "100");
+        pair.run(
+            0,
+            70,
+            &format!("{}, pexpire {key} 5", write.replace('#', "4")),
+        );
+        assert_eq!(pair.merged(70, &format!("pttl {key}")), "5");
+    }
+}
