@@ -70,9 +70,15 @@ impl ExpiredKey {
     pub fn part(&self, slots: &[(Path, Slot)], values: Values) -> Option<Operation> {
         let mut writes = Vec::new();
         for (path, slot) in slots {
-            if slot.has_only_elements(path) {
+            // Otherwise each page of a later lifetime's elements would cause another read of the whole key.
+            let has_expired = slot.siblings.iter().any(|version| {
+                self.covered
+                    .as_ref()
+                    .is_none_or(|covered| covered.covers(version.dot))
+            });
+            if has_expired && slot.has_only_elements(path) {
                 writes.push(SlotWrite::Drop { path: path.clone() });
-            } else if values == Values::Sweep && !slot.siblings.is_empty() {
+            } else if has_expired && values == Values::Sweep {
                 writes.push(sweep(path));
             }
             writes.extend(self.reset(path, slot));
