@@ -127,6 +127,10 @@ impl Keyspace for Space<'_> {
         self.through_transaction(|tx| tx.below(root))
     }
 
+    fn each_below(&self, root: &SlotName, visit: &mut dyn FnMut(Path, Slot)) -> Outcome<usize> {
+        self.through_transaction(|tx| tx.each_below(root, visit))
+    }
+
     fn bulk_deletes_min(&self) -> usize {
         match self.state {
             State::Stored(_) => BULK_DELETES_MIN,

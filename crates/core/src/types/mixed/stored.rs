@@ -26,6 +26,8 @@ pub trait Keyspace {
     fn slot(&self, at: &SlotName) -> Outcome<Slot>;
     /// The slots below a key's root.
     fn below(&self, root: &SlotName) -> Outcome<Vec<(Path, Slot)>>;
+    /// Visits the same slots without holding them all.
+    fn each_below(&self, root: &SlotName, visit: &mut dyn FnMut(Path, Slot)) -> Outcome<usize>;
     /// As [`ReadState::bulk_deletes_min`](crate::state::ReadState::bulk_deletes_min).
     fn bulk_deletes_min(&self) -> usize;
     /// Counts the removals of all keys that a draft deletes.
