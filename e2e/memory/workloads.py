@@ -40,6 +40,8 @@ def everything(routes: Routes, shrink: int, archive: str) -> Workloads:
     yield from texts(shrink)
     yield "changes", web("GET", "/v1/changes?values=true&collection=register")
     yield "changes of large entries", web("GET", "/v1/changes?limit=10000&collection=document")
+    yield "snapshot", web("GET", "/v1/changes?snapshot=true&collection=register")
+    yield "writes of large entries", web("GET", "/v1/changes?writes=true&limit=10000&collection=document")
     yield "compare", web(*routes["compare"], {}, also=[409])
     job = {"name": "all", "archive": archive}
     yield "createBackup", finished_job(*routes["createBackup"], job)

@@ -63,6 +63,14 @@ def append_to_list(eu: Node, _us: Node) -> None:
     eu.call("POST", "/v1/batch", {"operations": operations})
 
 
+def change_policy(eu: Node, _us: Node) -> None:
+    """Changes a policy and reverts it, which leaves a record for the change feed."""
+    declared = eu.overrides["collections"]
+    changed = [{**one, "conflicts": {"updateDelete": "DeleteWins"}} if one["name"] == "mirrored" else one for one in declared]
+    for collections in changed, declared:
+        eu.call("PUT", "/v1/admin/collections", {"collections": collections})
+
+
 def open_accounts(eu: Node, us: Node) -> None:
     until("the regions have elected a leader", lambda: eu.call("PUT", key_path("accounts", "ann"), {"iban": "DE1"}))
     us.call("PUT", key_path("accounts", "bob"), {"iban": "US1"})
@@ -180,6 +188,7 @@ FEATURES = [
     Feature(10, [{"name": "boards", "type": "Revisions", "databaseAdmins": "Administrators"}], declare_issuer),
     Feature(10, [{"name": "imported", "type": "Mixed"}], append_to_list),
     Feature(10, connected=log_in),
+    Feature(10, [{"name": "mirrored", "type": "Register"}], change_policy),
     Feature(10, connected=delete_large_list),
     Feature(10, partitioned=add_fractions),
     Feature(10, connected=append_to_stream),

@@ -1,5 +1,7 @@
 //! Keys: read, written, listed, and followed.
 
+use std::time::Duration;
+
 use atoll_api::http::{
     BatchAnswer, BatchItems, BatchRequest, ChangeLine, ChangesQuery, KeyPage, KeyQuery, ListQuery,
     Operations, RawJson, ReadAnswer, ReadRequest, Reason, Receipt, Sibling, Siblings, header,
@@ -53,6 +55,10 @@ pub struct Changes<T = ChangeLine> {
     client: Client,
     response: Response<Incoming>,
     buffer: BytesMut,
+    /// The length of the start of `buffer` that is known to have no line break.
+    scanned: usize,
+    /// The longest time without any bytes.
+    pub(crate) stalled_after: Option<Duration>,
     is_ended: bool,
 }
 
@@ -322,6 +328,8 @@ impl Client {
             response: self.open(request).await?,
             client: self.clone(),
             buffer: BytesMut::new(),
+            scanned: 0,
+            stalled_after: None,
             is_ended: false,
         })
     }
@@ -354,7 +362,19 @@ impl<T: serde::de::DeserializeOwned> Changes<T> {
             if self.is_ended {
                 return None;
             }
-            match self.response.frame().await {
+            let frame = match self.stalled_after {
+                Some(timeout) => {
+                    let Ok(frame) = tokio::time::timeout(timeout, self.response.frame()).await
+                    else {
+                        self.is_ended = true;
+                        let server = self.client.server().to_owned();
+                        return Some(Err(ClientError::Timeout { server, timeout }));
+                    };
+                    frame
+                }
+                None => self.response.frame().await,
+            };
+            match frame {
                 Some(Ok(frame)) => {
                     if let Some(chunk) = frame.data_ref() {
                         self.buffer.extend_from_slice(chunk);
@@ -370,8 +390,17 @@ impl<T: serde::de::DeserializeOwned> Changes<T> {
         }
     }
 
+    pub(crate) fn start_cursor(&self) -> Option<String> {
+        text(self.response.headers(), "atoll-cursor")
+    }
+
     fn buffered_line(&mut self) -> Option<BytesMut> {
-        let end = self.buffer.iter().position(|byte| *byte == b'\n')?;
+        let start = std::mem::replace(&mut self.scanned, self.buffer.len());
+        let end = start
+            + self.buffer[start..]
+                .iter()
+                .position(|byte| *byte == b'\n')?;
+        self.scanned = 0;
         let line = self.buffer.split_to(end);
         self.buffer.advance(1);
         Some(line)

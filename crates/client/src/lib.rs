@@ -7,6 +7,7 @@
 //! - [`Client::bound`]: one from the files of a Service Binding; `declaring`: users as manifests have them
 //! - `compat`: unknown fields and enum values from a newer server
 //! - [`Connection`]: one bare connection, for load generators
+//! - [`Subscription`]: a snapshot of a collection, and then its changes
 //! - [`Session`]: all that a client has seen
 //! - [`NodeClient`]: calls from one node to another; `progress` and `wide_area`: their timeouts on slow links
 //! - [`Network`]: how connections are made
@@ -49,6 +50,7 @@ mod resend;
 mod rules;
 mod session;
 mod stranded;
+mod subscription;
 mod texts;
 pub mod tls;
 mod waiting;
@@ -73,6 +75,7 @@ pub use node_client::Transfer;
 pub use node_client::{NodeAnswer, NodeClient};
 pub use options::{ReadOptions, WriteOptions};
 pub use session::Session;
+pub use subscription::Subscription;
 #[cfg(feature = "web")]
 pub use web::{Web, WebError};
 #[doc(hidden)]

@@ -172,6 +172,29 @@ pub struct CollectionSpec {
 }
 
 impl CollectionSpec {
+    /// The settings that decide how concurrent versions are shown, as comparable text. `None` for the defaults.
+    #[must_use]
+    pub fn view_settings(&self) -> Option<String> {
+        let is_default = self.policy == Policy::LastWriterWins
+            && self.update_delete == UpdateDelete::UpdateWins
+            && self.rules.merge.is_none();
+        if is_default || self.data_type.merges() {
+            return None;
+        }
+        let origins = match &self.policy {
+            Policy::OriginPriority(origins) => origins.iter().map(ToString::to_string).collect(),
+            Policy::LastWriterWins | Policy::KeepSiblings => Vec::<String>::new(),
+        };
+        Some(format!(
+            "{} {} {} {} {}",
+            self.policy.name(),
+            origins.join(","),
+            self.update_delete.name(),
+            self.rules.keeps_base,
+            self.rules.merge.as_deref().unwrap_or_default()
+        ))
+    }
+
     /// The level that a node has to know to read this declaration.
     #[must_use]
     pub fn level(&self) -> Level {

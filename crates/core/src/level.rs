@@ -113,6 +113,8 @@ impl Level {
     pub const REDIS_RENEWALS: Level = Level::TENTH;
     /// The fields of a deleted object lose against concurrent writes to the same fields.
     pub const DELETED_FIELDS: Level = Level::TENTH;
+    /// Policy changes and repairs are recorded for the change feed, whose cursors describe the consumer's copy.
+    pub const FEED_COPIES: Level = Level::TENTH;
     /// The greatest that this program knows.
     pub const NEWEST: Level = Level::TENTH;
 

@@ -72,7 +72,7 @@ pub enum DataError {
     #[error("this region is joining the store and does not have all data yet; use another region")]
     Recovering,
     #[error(
-        "the cursor has expired: it is older than the log, and a later delete has been garbage-collected; start again \
+        "the cursor has expired: a later delete has been garbage-collected, or writes were lost with a region; start again \
          without `since`, and discard the keys that are not returned"
     )]
     CursorExpired,

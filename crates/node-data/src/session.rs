@@ -5,6 +5,7 @@ use std::time::Duration;
 use atoll_api::http::Vector;
 use atoll_core::collection::Regions;
 use atoll_core::{ReplicaId, VersionVector};
+use atoll_store::Catalog;
 
 use super::{Data, DataError};
 
@@ -18,14 +19,9 @@ impl Data {
             return Err(DataError::Recovering);
         }
         let (catalog, has) = (self.node().catalog(), self.node().vector());
-        let current = catalog.agreement.decided.as_ref();
-        // An earlier majority decides nothing more.
-        let is_over = |origin: atoll_core::ReplicaId| {
-            origin.is_majority()
-                && has.get(origin) > 0
-                && current.is_none_or(|it| it.round.scope.origin != origin)
-        };
-        let seen = seen.iter().filter(|(origin, _)| !is_over(*origin));
+        let seen = seen
+            .iter()
+            .filter(|(origin, _)| !is_former_majority(&catalog, &has, *origin));
         let seen = still_counts(&catalog.regions, &seen.collect());
         let Err(missing) = Box::pin(self.node().raft().reach(&seen, within)).await else {
             return Ok(());
@@ -33,6 +29,18 @@ impl Data {
         let missing = shown_vector(&self.node().catalog().regions, &missing);
         Err(DataError::NotReached { missing, within })
     }
+}
+
+/// Whether an origin is an earlier majority, which decides nothing more.
+pub(crate) fn is_former_majority(
+    catalog: &Catalog,
+    applied: &VersionVector,
+    origin: ReplicaId,
+) -> bool {
+    let current = catalog.agreement.decided.as_ref();
+    origin.is_majority()
+        && applied.get(origin) > 0
+        && current.is_none_or(|it| it.round.scope.origin != origin)
 }
 
 /// `vector` without what was lost with regions that were removed: it comes to nobody any more, and somebody has accepted

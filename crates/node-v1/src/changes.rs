@@ -10,18 +10,20 @@ use futures_util::stream;
 use http::header::CONTENT_TYPE;
 use http::{HeaderName, HeaderValue};
 
-use atoll_api::http::{ChangeLine, media_type};
+use atoll_api::http::{FeedQuery, media_type};
 use atoll_core::token::{self, TokenKind};
 
-use super::change_values::Values;
 use super::head::Head;
-use super::{Answer, V1, session};
-use atoll_node_data::{Change, ChangeFilter, Changes, Cursor, More};
+use super::{Answer, V1, change_line, session};
+use atoll_node_data::{ChangeFilter, Changes, Cursor, More};
 use atoll_node_http::problem::Refused;
 use atoll_node_http::{event_source, path};
 
 /// A follower that there is nothing for gets an empty line this often: each side learns that the other one is gone.
 pub(super) const SILENT_FOR: Duration = Duration::from_secs(20);
+
+/// How often an idle feed with snapshots repeats `caughtUp`, from which consumers measure their lag.
+const SNAPSHOT_HEARTBEAT: Duration = Duration::from_secs(5);
 
 /// Whether proxies collect an answer before they pass it on.
 const BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
@@ -30,28 +32,17 @@ const BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
 const CURSOR: HeaderName = HeaderName::from_static("atoll-cursor");
 const NOW: &str = "now";
 
-#[derive(Default, serde::Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct Query {
-    since: Option<String>,
-    collection: Option<String>,
-    prefix: String,
-    limit: Option<usize>,
-    follow: bool,
-    values: bool,
-}
-
 /// Changes on their way into an answer.
 struct Sending {
     changes: Changes,
-    values: Option<Values>,
+    heartbeat: Duration,
     are_events: bool,
 }
 
 pub(crate) async fn changes(http: V1, request: Request) -> Answer {
     let (parts, _) = request.into_parts();
     let head = Head::read(http.node().identity().store, &parts.headers)?;
-    let mut query: Query = super::query::read(&parts.uri)?;
+    let mut query: FeedQuery = super::query::read(&parts.uri)?;
     let are_events = event_source::is_preferred(&parts.headers);
     if are_events {
         query.follow = true;
@@ -59,16 +50,23 @@ pub(crate) async fn changes(http: V1, request: Request) -> Answer {
         let last = last.map(|id| String::from_utf8_lossy(id.as_bytes()).into_owned());
         query.since = last.or(query.since);
     }
-    let mut filter = filter(&http, &query)?;
+    let (since, filter) = (since(&http, &query)?, filter(&query)?);
     session::reach(&http, &head).await?;
-    if query.since.as_deref() == Some(NOW) {
-        filter.cursor = Cursor::after((*http.node().vector()).clone());
-    }
-    let cursor = filter.cursor.write(http.node().identity().store);
     let follow = query.follow.then(|| http.stopping().clone());
+    let (changes, cursor) =
+        Box::pin(
+            http.data()
+                .changes(filter, since, follow, change_line::encode),
+        )
+        .await?;
+    let heartbeat = if query.snapshot {
+        SNAPSHOT_HEARTBEAT
+    } else {
+        SILENT_FOR
+    };
     let mut sending = Sending {
-        changes: http.data().changes(filter, follow, line)?,
-        values: query.values.then(|| Values::new(http.data().clone())),
+        changes,
+        heartbeat,
         are_events,
     };
     // The first chunk decides whether there is an answer at all.
@@ -103,20 +101,24 @@ pub(super) fn lines(body: Body, follows: bool) -> Response {
     response
 }
 
-fn filter(http: &V1, query: &Query) -> Result<ChangeFilter, Refused> {
+/// `None` stands for `now`.
+fn since(http: &V1, query: &FeedQuery) -> Result<Option<Cursor>, Refused> {
     let store = http.node().identity().store;
-    let cursor = match query.since.as_deref() {
-        None | Some(NOW) => Cursor::default(),
-        Some(text) => match token::read(TokenKind::Session, store, text) {
+    Ok(match query.since.as_deref() {
+        Some(NOW) => None,
+        None => Some(Cursor::default()),
+        Some(text) => Some(match token::read(TokenKind::Session, store, text) {
             Ok(session) => Cursor::after(session),
             Err(_) => Cursor::read(store, text)?,
-        },
-    };
+        }),
+    })
+}
+
+fn filter(query: &FeedQuery) -> Result<ChangeFilter, Refused> {
     let collection = match &query.collection {
-        Some(name) => {
-            let name = path::collection_name(name)?;
-            http.data().check_collection(&name)?;
-            Some(name)
+        Some(name) => Some(path::collection_name(name)?),
+        None if query.snapshot => {
+            return Err(super::query::invalid("snapshot requires a collection"));
         }
         None => None,
     };
@@ -126,58 +128,24 @@ fn filter(http: &V1, query: &Query) -> Result<ChangeFilter, Refused> {
         given => super::query::limit(given)?,
     };
     Ok(ChangeFilter {
-        cursor,
         collection,
         prefix: query.prefix.clone(),
         limit,
+        values: query.values || query.snapshot,
+        writes: query.writes,
+        snapshot: query.snapshot,
     })
-}
-
-fn line(change: &Change<'_>, out: &mut Vec<u8>) {
-    let Change {
-        store,
-        catalog,
-        collection,
-        key,
-        dot,
-        time,
-        cursor,
-        deletes_key,
-    } = change;
-    let line = ChangeLine {
-        cursor: cursor.write(*store),
-        collection: collection.to_string(),
-        key: (*key).to_owned(),
-        dot: dot.to_string(),
-        region: catalog.regions.shown(dot.replica),
-        time: time.to_string(),
-        deleted: *deletes_key,
-    };
-    serde_json::to_writer(&mut *out, &line).expect("a Vec grows, and a line is text");
-    out.push(b'\n');
 }
 
 impl Sending {
     /// The next piece of the answer; `None` at the end.
     async fn next(&mut self) -> Result<Option<Bytes>, Refused> {
-        let lines = loop {
-            if let Some(values) = &mut self.values
-                && let Some(lines) = values.next().await?
-            {
-                break lines;
-            }
-            match (self.changes.next(SILENT_FOR).await?, &mut self.values) {
-                (More::Changes(lines), Some(values)) => values.add(&lines),
-                (More::Changes(lines), None) => break lines,
-                (More::Silence, _) => return Ok(Some(Bytes::from_static(b"\n"))),
-                (More::End, _) => return Ok(None),
-            }
-        };
-        Ok(Some(if self.are_events {
-            events(&lines)
-        } else {
-            lines
-        }))
+        Ok(match self.changes.next(self.heartbeat).await? {
+            More::Changes(lines) if self.are_events => Some(events(&lines)),
+            More::Changes(lines) => Some(lines),
+            More::Silence => Some(Bytes::from_static(b"\n")),
+            More::End => None,
+        })
     }
 }
 

@@ -16,7 +16,7 @@ mod advice;
 mod backups;
 mod batch;
 mod caller;
-mod change_values;
+mod change_line;
 mod changes;
 mod compat;
 mod condition;

@@ -5,7 +5,7 @@ mod revisions;
 mod texts;
 
 use atoll_core::view::Lens;
-use atoll_core::{CollectionName, DataType, Key, Operation, types};
+use atoll_core::{CollectionName, DataType, Key, Operation, UpdateDelete, VersionVector, types};
 
 use crate::catalog::Catalog;
 use crate::engine::Read;
@@ -70,6 +70,16 @@ pub trait Kind {
             && !first.is_some_and(|write| atoll_core::rights::is_gift(write.path()))
     }
 
+    /// Whether [`Kind::deletes_prefix`] can be true.
+    fn has_prefix_deletes(&self) -> bool {
+        false
+    }
+
+    /// Whether an operation deletes keys that start with its own key, without naming them.
+    fn deletes_prefix(&self, _operation: &Operation) -> bool {
+        false
+    }
+
     /// Whether an operation has deleted its key, and not only fields or elements of it. No `lens`: it is not declared.
     ///
     /// # Errors
@@ -128,6 +138,47 @@ pub fn of(data_type: DataType) -> &'static dyn Kind {
 /// When the state cannot be read.
 pub fn page(read: &dyn Read, lens: &Lens<'_>, bounds: &PageBounds) -> Result<Page, StoreError> {
     of(lens.spec.data_type).page(read, lens, bounds)
+}
+
+/// Whether the change feed reports a key as deleted after an operation. `delivered` covers the operation and all before it.
+///
+/// A delete can lose against a concurrent update, and an update against a delete. The stored state therefore decides, unless a
+/// later change has altered that state. The line of the later change then has the outcome.
+///
+/// # Errors
+/// When the state cannot be read.
+pub fn leaves_key_deleted(
+    read: &dyn Read,
+    catalog: &Catalog,
+    operation: &Operation,
+    delivered: &VersionVector,
+) -> Result<bool, StoreError> {
+    let lens = catalog.lens(&operation.collection);
+    let deletes = catalog
+        .kind(&operation.collection)
+        .deletes_key(read, lens, operation)?;
+    let can_lose = |lens: &Lens<'_>| {
+        lens.spec.data_type.has_plain_keys()
+            && (deletes || lens.spec.update_delete == UpdateDelete::DeleteWins)
+    };
+    let Some(lens) = lens.filter(can_lose) else {
+        return Ok(deletes);
+    };
+    for (_, root) in query::root(read, &operation.collection, &operation.key)? {
+        if root
+            .siblings
+            .iter()
+            .any(|version| !delivered.covers(version.dot))
+            || root
+                .counter
+                .contributions
+                .iter()
+                .any(|sum| sum.position.seq > delivered.get(sum.replica))
+        {
+            return Ok(deletes);
+        }
+    }
+    Ok(!query::is_present(read, &lens, &operation.key)?)
 }
 
 impl Catalog {

@@ -18,6 +18,18 @@ use crate::records::{forgotten, retained, slot, slot_key};
 /// Bytes of slots that are read at once; the last key may go beyond.
 const BYTES_MAX: usize = 256 << 10;
 
+/// Which keys [`changed`] lists.
+pub struct Selection<'a> {
+    /// One collection, or all.
+    pub only: Option<&'a CollectionName>,
+    /// Narrows the scan of one collection. Ignored without `only`.
+    pub prefix: &'a str,
+    /// Keys are skipped if this covers all their versions.
+    pub since: &'a VersionVector,
+    /// Whether to include keys that readers do not find.
+    pub with_deleted: bool,
+}
+
 /// A key as it stands.
 #[derive(Debug)]
 pub struct Listed {
@@ -31,6 +43,8 @@ pub struct Listed {
     pub time: Timestamp,
     /// Whether readers find it.
     pub is_present: bool,
+    /// Whether it has concurrent versions, so that its value can depend on the conflict policy.
+    pub has_siblings: bool,
     /// Where the listing goes on behind it.
     pub next: Vec<u8>,
 }
@@ -84,13 +98,12 @@ pub fn misses_deletes(
 pub fn changed(
     read: &dyn Read,
     catalog: &Catalog,
-    only: Option<&CollectionName>,
-    since: &VersionVector,
+    selection: &Selection<'_>,
     from: &[u8],
 ) -> Result<(Vec<Listed>, Option<Vec<u8>>), StoreError> {
     let now = query::applied(read)?.time;
     let (Keys { keys, next, .. }, mut shown) =
-        (Keys::read(read, catalog, only, since, from)?, Vec::new());
+        (Keys::read(read, catalog, selection, from)?, Vec::new());
     for (collection, key, slots) in keys {
         let slots = catalog
             .kind(&collection)
@@ -102,10 +115,12 @@ pub fn changed(
         let counted = slots
             .iter()
             .find_map(|(_, slot)| slot.counter.contributions.last());
-        // A reset leaves no dot.
-        let has_changed = counted.is_some() || versions().any(|v| !since.covers(v.dot));
+        let has_siblings = slots.iter().any(|(_, slot)| slot.siblings.len() > 1);
+        // Neither a reset nor the retraction of a sibling leaves a dot.
+        let has_changed =
+            counted.is_some() || has_siblings || versions().any(|v| !selection.since.covers(v.dot));
         let is_present = types::is_present(&catalog.lens(&collection)?, &slots);
-        if !has_changed || (!is_present && since.is_empty()) {
+        if !(has_changed && (is_present || selection.with_deleted)) {
             return None;
         }
         let counted = counted.map(|sum| (now, Dot::new(sum.replica, sum.position.seq)));
@@ -117,6 +132,7 @@ pub fn changed(
             dot,
             time,
             is_present,
+            has_siblings,
             next,
         })
     });
@@ -135,12 +151,17 @@ impl Keys {
     fn read(
         read: &dyn Read,
         catalog: &Catalog,
-        only: Option<&CollectionName>,
-        since: &VersionVector,
+        selection: &Selection<'_>,
         from: &[u8],
     ) -> Result<Keys, StoreError> {
-        let prefix = only.map(slot_key::collection_prefix).unwrap_or_default();
+        let prefix = selection
+            .only
+            .map(|name| slot_key::lower_bound(name, selection.prefix.as_bytes()))
+            .unwrap_or_default();
         let end = prefix_end(&prefix);
+        if end.as_deref().is_some_and(|end| from >= end) {
+            return Ok(Keys::default());
+        }
         let to = end.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
         let (mut keys, mut added) = (Keys::default(), Ok(()));
         read.scan_uncached(
@@ -154,7 +175,7 @@ impl Keys {
                     && let Some(lens) = catalog.lens(collection)
                     && lens.spec.data_type.has_plain_keys()
                 {
-                    summarize(&lens, since, slots);
+                    summarize(&lens, selection.since, slots);
                 }
                 flow(added.is_ok() && keys.next.is_none())
             },
@@ -186,6 +207,7 @@ fn summarize(lens: &Lens<'_>, since: &VersionVector, slots: &mut Slots) {
     let (places, versions) = (|| 0..slots.len(), |n: usize| slots[n].1.siblings.iter());
     let kept = [
         Some(0),
+        places().find(|&n| slots[n].1.siblings.len() > 1),
         places().find(|&n| types::is_present(lens, &slots[n..=n])),
         places().find(|&n| !slots[n].1.counter.contributions.is_empty()),
         places().find(|&n| versions(n).any(|v| !since.covers(v.dot))),

@@ -544,6 +544,18 @@ impl<'a> Work<'a> {
             }
         }
         let wanted = by_name(collections.to_vec());
+        for spec in wanted.values() {
+            if self.catalog.level >= Level::FEED_COPIES
+                && let Some(known) = self.catalog.collections.get(&spec.name)
+                && known.view_settings() != spec.view_settings()
+            {
+                crate::records::unlogged::note_policy_change(
+                    &spec.name,
+                    &self.next.vector,
+                    &mut self.direct,
+                );
+            }
+        }
         if wanted != self.catalog.collections {
             Arc::make_mut(&mut self.catalog).collections = wanted;
         }

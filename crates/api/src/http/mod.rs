@@ -15,6 +15,7 @@ mod consistency;
 mod differences;
 mod escrow;
 mod expiry;
+mod feed;
 mod headers;
 mod keys;
 mod level;
@@ -56,6 +57,7 @@ pub use differences::{
 };
 pub use escrow::{EscrowStatus, StockStatus};
 pub use expiry::{ExpiresAfter, InvalidExpiry};
+pub use feed::{FeedEvent, FeedLine, FeedQuery, FeedWrite};
 pub use headers::{header, media_type};
 pub use keys::{KeyItem, KeyRef, ReadAnswer, ReadItem, ReadQuery, ReadRequest, Sibling, Siblings};
 pub use level::LevelStatus;

@@ -181,6 +181,21 @@ pub(crate) fn all() -> Value {
             "Return only items after this cursor.",
         ),
         (
+            "snapshot",
+            "snapshot",
+            flag(),
+            "Send a snapshot and then its changes, without a gap. Requires `collection`, and implies `values`. Every line has an \
+             `event`. Store each line's cursor atomically with its effect, and resume with that cursor in any region. \
+             Without `since`, and whenever the consumer must resynchronize, the feed sends `reset`, all keys and `snapshotEnd`. \
+             `CursorExpired` is never returned.",
+        ),
+        (
+            "writes",
+            "writes",
+            flag(),
+            "Include what each change wrote. Lines that only report a key's state, such as those of a snapshot, have no `writes`.",
+        ),
+        (
             "sinceChanges",
             "since",
             text(),

@@ -473,6 +473,8 @@ const OTHERS: &[Route] = &[
             "AtollSession",
             "AtollConsistency",
             "AtollTimeout",
+            "snapshot",
+            "writes",
         ],
         answers: &[ok(
             "One change per line, or server-sent events if requested.",

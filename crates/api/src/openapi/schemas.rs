@@ -191,6 +191,16 @@ fn key_page() -> Shape {
 }
 
 fn change_line() -> Shape {
+    let ops = [
+        "set",
+        "remove",
+        "addElement",
+        "removeElement",
+        "increment",
+        "update",
+        "retract",
+    ];
+    let op = json!({ "type": "string", "examples": ops });
     let names = ["cursor", "collection", "key", "dot", "region"];
     let mut required: Vec<Field> = names.map(|name| (name, text())).to_vec();
     required.extend([("time", time()), ("deleted", flag())]);
@@ -199,6 +209,15 @@ fn change_line() -> Shape {
         ("siblings", list(&of("Sibling"))),
         ("fieldTypes", json!({ "type": "object" })),
         ("expiresAt", time()),
+        ("event", json!({
+            "type": "string",
+            "examples": ["reset", "change", "snapshotEnd", "progress", "caughtUp"],
+            "description": "Present with `snapshot=true`. `reset`: discard all keys. `change`: remove the key if `deleted`, otherwise \
+                replace it. `snapshotEnd`: all keys have been sent since the last `reset`. `caughtUp`: the end of the region's log, \
+                also sent as a heartbeat. For `progress` and unknown events, only store the cursor. \
+                `key`, `dot` and `region` are empty unless the event is `change`."
+        })),
+        ("writes", list(&object(vec![("op", op), ("path", text())], value()))),
     ]);
     ("ChangeLine", required, optional)
 }

@@ -631,7 +631,11 @@ fn every_shape_is_on_the_wire_as_promised() {
     let mut with_value = json!(item);
     let members = json!(line).as_object().unwrap().clone();
     with_value.as_object_mut().unwrap().extend(members);
-    check("ChangeLine", &with_value);
+    with_value["event"] = json!("snapshotEnd");
+    with_value["writes"] = json!([{"op": "set", "path": "/a", "value": null}]);
+    let full_line: atoll_api::http::FeedLine =
+        serde_json::from_str(&with_value.to_string()).unwrap();
+    check("ChangeLine", &full_line);
     let mut whole = StatusWithChores::new(status(), vec![ChoreStatus::default()]);
     whole.access = Some(atoll_api::access::AccessStatus::default());
     whole.majority = Some(read(&json!({

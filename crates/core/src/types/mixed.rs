@@ -21,16 +21,18 @@ mod stored;
 mod stream;
 mod typed;
 mod whole;
+mod written;
 
 use std::sync::{Mutex, PoisonError};
 
+use super::Written;
 use super::rules::Rules;
 use crate::extent::Removals;
 use crate::intent::{Action, Rejection};
 use crate::state::ReadState;
 use crate::view::{Answer, Lens};
 use crate::writer::{Keyed, Writes};
-use crate::{Path, Slot, SlotWrite};
+use crate::{Dot, Operation, Path, Slot, SlotWrite};
 
 pub use self::batch::{Batch, Call, Scope, UnreadableBatch, Watched};
 pub use self::commands::{COMMANDS, Command, Effect, Keys};
@@ -92,6 +94,14 @@ impl Rules for Mixed {
 
     fn touch<S: ReadState>(_: &Keyed<'_, S>) -> Writes<S> {
         Ok(vec![SlotWrite::Mark { path: Path::root() }])
+    }
+
+    fn describe(operation: &Operation, dot: Dot) -> Vec<Written> {
+        operation
+            .writes
+            .stream()
+            .filter_map(|write| written::describe(&write, dot))
+            .collect()
     }
 
     fn is_present(_: &Lens<'_>, slots: &[(Path, Slot)]) -> bool {

@@ -17,6 +17,7 @@ mod set;
 #[cfg(test)]
 mod tests;
 mod text;
+mod written;
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -26,8 +27,10 @@ pub(crate) use self::document::{births_of, members, purge as purge_document, wri
 pub use self::map::{FieldKind, field_kinds};
 pub(crate) use self::revisions::only_by_couch;
 use self::rules::Rules;
+pub use self::written::{WriteEffect, Written};
 use crate::collection::DataType;
-use crate::entry::SlotWrite;
+use crate::entry::{Operation, SlotWrite};
+use crate::ids::Dot;
 use crate::intent::{Action, Intent, Parsed};
 use crate::path::Path;
 use crate::provenance::Lineage;
@@ -202,4 +205,10 @@ pub fn answer(lens: &Lens<'_>, slots: &[(Path, Slot)]) -> Answer {
 #[must_use]
 pub fn siblings(lens: &Lens<'_>, slots: &[(Path, Slot)]) -> Vec<Sibling> {
     with_rules!(lens.spec.data_type, T => T::siblings(lens, slots))
+}
+
+/// What an operation wrote, step by step. `dot` is that of its versions.
+#[must_use]
+pub fn describe(data_type: DataType, operation: &Operation, dot: Dot) -> Vec<Written> {
+    with_rules!(data_type, T => T::describe(operation, dot))
 }

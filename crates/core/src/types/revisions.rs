@@ -2,13 +2,16 @@
 
 use super::register::Register;
 use super::rules::Rules;
+use super::written::{self, WriteEffect, Written};
 use crate::intent::Action;
 use crate::path::Path;
 use crate::rejection::Rejection;
+use crate::revisions::{Body, Head, keys};
 use crate::slot::Slot;
 use crate::state::ReadState;
 use crate::view::{Answer, Lens};
 use crate::writer::{Keyed, Writes};
+use crate::{Dot, Operation, SlotWrite, Value, piece};
 
 pub(super) struct Revisions;
 
@@ -28,6 +31,35 @@ impl Rules for Revisions {
 
     fn delete<S: ReadState>(_: &Keyed<'_, S>) -> Writes<S> {
         Err(only_by_couch().into())
+    }
+
+    fn describe(operation: &Operation, dot: Dot) -> Vec<Written> {
+        if !keys::is_document(&operation.key) {
+            return vec![written::of_whole(WriteEffect::Remove)];
+        }
+        let head: Head = piece::head_of(operation).unwrap_or_default();
+        let id = head
+            .long_id
+            .as_deref()
+            .unwrap_or(keys::short_id(&operation.key));
+        let added = head
+            .stored
+            .iter()
+            .rev()
+            .filter(|stored| stored.written.dot() == dot);
+        let effects = added.filter_map(|stored| {
+            let write = operation.writes.at(&stored.path()).pop()?;
+            let SlotWrite::Assign { content, .. } = &*write else {
+                return None;
+            };
+            if stored.is_deleted {
+                return Some(WriteEffect::Remove);
+            }
+            let mut json = piece::decode::<Body>(content)?.open_json(id, &stored.rev);
+            json.push(b'}');
+            Some(WriteEffect::Set(Value::json(json)))
+        });
+        effects.map(written::of_whole).collect()
     }
 
     fn is_present(lens: &Lens<'_>, slots: &[(Path, Slot)]) -> bool {

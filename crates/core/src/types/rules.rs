@@ -4,8 +4,10 @@ use std::any::Any;
 use std::borrow::Cow;
 
 use super::fields;
+use super::written::{self, Written};
 use crate::content::Value;
-use crate::entry::SlotWrite;
+use crate::entry::{Operation, SlotWrite};
+use crate::ids::Dot;
 use crate::intent::Action;
 use crate::path::Path;
 use crate::provenance::Lineage;
@@ -108,6 +110,11 @@ pub(super) trait Rules {
         }
         kept.insert(0, Self::whole(lens, slots, Value::json(text)));
         Answer::Several(kept)
+    }
+
+    /// What an operation wrote, for the change feed.
+    fn describe(operation: &Operation, dot: Dot) -> Vec<Written> {
+        written::of_slots(operation, dot, Self::field)
     }
 
     /// The field that a slot belongs to, as a JSON Pointer.

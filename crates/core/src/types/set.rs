@@ -10,6 +10,7 @@ use super::bulk::BulkDrop;
 use super::element;
 use super::parse::{Fields, elements, operations, unknown};
 use super::rules::Rules;
+use super::written::{self, Written};
 use crate::collection::DataType;
 use crate::content::Value;
 use crate::entry::SlotWrite;
@@ -21,6 +22,7 @@ use crate::slot::Slot;
 use crate::state::ReadState;
 use crate::view::{Answer, Lens, below_root};
 use crate::writer::{Keyed, Writes};
+use crate::{Dot, Operation};
 
 pub(super) struct Set;
 
@@ -41,6 +43,10 @@ impl Rules for Set {
 
     fn delete<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
         clear(keyed, &Path::root())
+    }
+
+    fn describe(operation: &Operation, dot: Dot) -> Vec<Written> {
+        written::of_slots(operation, dot, |_| String::new())
     }
 
     fn is_present(_: &Lens<'_>, slots: &[(Path, Slot)]) -> bool {

@@ -1,6 +1,7 @@
 //! Texts as keys: listed with their size, and deleted. Only a node can merge their updates; [`crate::text`] has the rest.
 
 use super::rules::Rules;
+use super::written::{self, WriteEffect, Written};
 use crate::content::Value;
 use crate::intent::Action;
 use crate::path::Path;
@@ -10,6 +11,7 @@ use crate::state::ReadState;
 use crate::text::{self, Change};
 use crate::view::{Answer, Lens};
 use crate::writer::{Keyed, Writes};
+use crate::{Dot, Operation};
 
 pub(super) struct Text;
 
@@ -33,6 +35,18 @@ impl Rules for Text {
 
     fn delete<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
         Change::delete(keyed)
+    }
+
+    fn describe(operation: &Operation, _: Dot) -> Vec<Written> {
+        let effect = match text::Notice::of(operation) {
+            Some(text::Notice::Update(data)) if !data.is_empty() => WriteEffect::Update(Value {
+                media: Some("application/octet-stream".into()),
+                data,
+            }),
+            Some(text::Notice::Delete) => WriteEffect::Remove,
+            Some(text::Notice::Update(_)) | None => return Vec::new(),
+        };
+        vec![written::of_whole(effect)]
     }
 
     fn is_present(_: &Lens<'_>, slots: &[(Path, Slot)]) -> bool {

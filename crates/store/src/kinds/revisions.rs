@@ -42,6 +42,15 @@ impl Kind for Revisions {
         }
     }
 
+    fn has_prefix_deletes(&self) -> bool {
+        true
+    }
+
+    fn deletes_prefix(&self, operation: &Operation) -> bool {
+        matches!(keys::parse(&operation.key), Some((_, keys::Kind::Database)))
+            && Database::is_deleted_by(operation)
+    }
+
     fn deletes_key(&self, read: &dyn Read, _: Option<Lens<'_>>, of: &Operation) -> Found<bool> {
         Ok(winners::slots(read, &of.collection, &of.key)?.is_empty())
     }

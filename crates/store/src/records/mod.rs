@@ -35,6 +35,7 @@ pub mod slot_key;
 pub mod superseded;
 pub mod topology;
 pub(crate) mod twins;
+pub mod unlogged;
 
 use bytes::{Buf, Bytes};
 use prost::Message;

@@ -1,14 +1,14 @@
 //! Puts the right copies in place of slots that differed ([`crate::compare`]). A node that has them already changes nothing.
 
 use atoll_core::state::{ReadState, WriteState};
-use atoll_core::{Slot, VersionVector};
+use atoll_core::{Level, Slot, VersionVector};
 
 use super::Work;
 use super::fields::Writer;
 use crate::compare::{self, Repair};
 use crate::engine::Family;
 use crate::error::StoreError;
-use crate::records::{difference, slot, slot_key};
+use crate::records::{difference, slot, slot_key, unlogged};
 
 impl Work<'_> {
     pub(super) fn repair(&mut self, repair: &Repair) -> Result<(), StoreError> {
@@ -23,6 +23,11 @@ impl Work<'_> {
         self.tx.damage().is_tolerated = true;
         for key in repair.differences.iter().map(|one| &one.slot) {
             let right = right.get(key).cloned().unwrap_or_default();
+            if self.catalog.level >= Level::FEED_COPIES
+                && let Ok(at) = slot_key::decode(key)
+            {
+                unlogged::note_repair(self.read, &at.collection, &mut self.direct)?;
+            }
             let of_users = slot_key::decode(key)
                 .ok()
                 .filter(|at| at.collection.is_access());

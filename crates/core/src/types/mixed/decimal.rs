@@ -55,7 +55,7 @@ impl Decimal {
         ))
     }
 
-    fn new(whole: i128, units: i128) -> Decimal {
+    pub(super) fn new(whole: i128, units: i128) -> Decimal {
         let (whole, units) = (
             whole.saturating_add(units / Fraction::SCALE),
             units % Fraction::SCALE,
@@ -88,7 +88,7 @@ impl Decimal {
         })
     }
 
-    fn text(self) -> String {
+    pub(super) fn text(self) -> String {
         let sign = if self.whole < 0 || self.units < 0 {
             "-"
         } else {

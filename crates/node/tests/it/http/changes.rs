@@ -204,7 +204,7 @@ async fn a_follower_hears_that_the_node_is_there_though_nothing_changes() {
 }
 
 /// Keeps changes for a moment only, and waits until the log is empty.
-async fn forget(store: &Store) {
+pub(super) async fn forget(store: &Store) {
     store
         .done(
             Method::PUT,

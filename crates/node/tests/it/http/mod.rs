@@ -4,6 +4,7 @@
 mod changes;
 mod conditions;
 mod hostile;
+mod mirroring;
 mod pages;
 mod proxies;
 mod regions;

@@ -13,7 +13,7 @@ use super::support::{Store, header, refusal};
 const PATH: &str = "/v1/collections/pages/keys/a";
 
 /// Two regions, each pulling from the other.
-async fn two() -> (Store, Store) {
+pub(super) async fn two() -> (Store, Store) {
     two_with("").await
 }
 
@@ -35,7 +35,7 @@ async fn two_with(of_us_alone: &str) -> (Store, Store) {
 }
 
 /// Looks at what a GET answers until it is as it should be.
-async fn until(store: &Store, path: &str, is_so: impl Fn(&Value) -> bool) {
+pub(super) async fn until(store: &Store, path: &str, is_so: impl Fn(&Value) -> bool) {
     for _ in 0..600 {
         if is_so(&store.json(path).await) {
             return;

@@ -29,6 +29,7 @@ pub(super) const FIXED: &[Defect] = &[
     Defect::ExpiryWithWrongClock,
     Defect::SlowLeader,
     Defect::DelayAsClockSkew,
+    Defect::LosingDeleteInFeed,
 ];
 
 /// A known defect.

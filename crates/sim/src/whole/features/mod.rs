@@ -4,6 +4,7 @@
 //! - [`store`] runs each [`host`] on a simulated [`runtime`] and [`network`]
 //! - [`clients`] and the [`administrator`] record a history, which the [`model`] judges
 //! - [`liveness`] and [`diagnosis`] are checked during the fault, and [`results`] and [`audits`] afterwards
+//! - [`mirrors`] follow the change feed throughout
 
 mod administrator;
 mod audits;
@@ -17,6 +18,7 @@ mod faults;
 mod host;
 mod http;
 mod liveness;
+mod mirrors;
 mod model;
 mod network;
 mod plan;
@@ -144,12 +146,13 @@ async fn script(world: &Rc<World>) -> Checked {
 
     let mut workload = Workload::default();
     workload.start(world);
-    sleep_ms(1500).await;
+    let mut mirrors = mirrors::Mirrors::new(world);
+    mirrors.follow_during(world, sleep_ms(1500)).await;
     world.record(diagnosis::check_healthy(world, 0).await);
     let backup_ms = administrator::back_up_before_fault(world).await?;
     let first_replica = store.leader(EU).inspect(|node| node.replica());
     let (injected, ()) = tokio::join!(
-        faults::inject(world),
+        mirrors.follow_during(world, Box::pin(faults::inject(world))),
         administrator::change_collections(world, backup_ms)
     );
     injected?;
@@ -167,6 +170,11 @@ async fn script(world: &Rc<World>) -> Checked {
     world.record(diagnosis::check_healthy(world, world::RECOVERY_MS).await);
     Box::pin(escrow::check(world)).await?;
     results::check(world).await?;
+    world.record(Box::pin(mirrors.check(world)).await);
     audits::run(world, &mut workload).await?;
+    // That audit changes who may read.
+    if plan.audit != audits::Audit::Access {
+        world.record(Box::pin(mirrors.check(world)).await);
+    }
     results::check_nodes_are_equal(world).await
 }

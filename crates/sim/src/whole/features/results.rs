@@ -7,7 +7,6 @@ use serde_json::{Value, json};
 
 use super::clients::read_key;
 use super::collection::{Collection, Kind, Placement};
-use super::defects::Defect;
 use super::http::{Request, key_path};
 use super::liveness;
 use super::model::Action;
@@ -154,10 +153,8 @@ async fn check_feed(
     region: usize,
     values: &BTreeMap<String, Value>,
 ) -> Checked {
-    let deletes_can_lose = collection.has_deletes && !world.plan.is_ordered(collection);
-    if deletes_can_lose && !world.plan.allows(Defect::LosingDeleteInFeed)
-        || collection.keeps_siblings && collection.placement != Placement::Majority
-    {
+    // `mirrors` compares siblings.
+    if collection.keeps_siblings && collection.placement != Placement::Majority {
         return Ok(());
     }
     let (name, mut copy) = (collection.name(), BTreeMap::new());
