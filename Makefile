@@ -115,7 +115,7 @@ lane-computes:
 	nice -n 19 "$(CARGO_TARGET_DIR)/debug/atoll-sim" --whole --scenario features || failed=1; \
 	exit $$failed
 
-clients: build ## run the black-box tests in tests/; ONLY=couchdb|couchdb-sdks|yjs|redis|openapi|access|console|majority|sdk HISTORIES=…
+clients: build ## run the black-box tests in tests/; ONLY=couchdb|couchdb-sdks|yjs|redis|openapi|access|changes|console|majority|sdk HISTORIES=…
 	@tests/support/run "$(CARGO_TARGET_DIR)/debug/atoll" $(ONLY)
 
 sim: setup ## simulate N=… schedules, or replay one with SEED=…
@@ -271,7 +271,7 @@ nightly: ## run the slow tests: upgrades, torture, telemetry, long client tests,
 
 # `make test` runs only the first part of these generated workloads.
 nightly-clients:
-	HISTORIES=200 REQUESTS=1500 COMMANDS=20000 REMOVALS=100 $(MAKE) --no-print-directory clients ONLY="couchdb yjs redis access"
+	HISTORIES=200 REQUESTS=1500 COMMANDS=20000 REMOVALS=100 $(MAKE) --no-print-directory clients ONLY="changes couchdb yjs redis access"
 
 # Needs Maven, and Java 21 or newer.
 nightly-keycloak: build

@@ -57,6 +57,7 @@ const EXAMPLES: &[&str] = &[
     "backup verify --archive s3://backups/shop",
     "bench --collection pages --connections 16 --duration 30s",
     "changes --collection pages --follow",
+    "changes --collection pages --follow --to http://127.0.0.1:8080/events",
     "completion bash > atoll.bash",
     "conflicts list --collection notes --state open",
     r#"conflicts show "$CONFLICT_ID""#,

@@ -6,7 +6,7 @@
 //! - `dev`: a whole store on this machine; `demo` and `bench` stand on it, and on nodes that are processes of
 //!   their own (`cluster`)
 //! - `overview`: all regions as one answer; `findings` and `runbooks`: what is wrong with them, in words
-//! - `input`: all that people hand in, as text; `transfer`: files in and out
+//! - `input`: all that people hand in, as text; `transfer`: files in and out; `delivery`: the change feed to a webhook
 //! - `output`, `listing`, `wording`, `failure`: all that people see; `json`, `yaml`: values as they were written
 //! - `job`: waits for a backup or a restore; `retry`: waits for temporary errors to clear
 //! - `logging`: what nodes and the operator log
@@ -16,6 +16,7 @@ mod bench;
 mod certificates;
 mod cluster;
 mod commands;
+mod delivery;
 mod demo;
 mod dev;
 mod drain;

@@ -1,8 +1,9 @@
 //! `atoll changes`: what a region applied, in order of arrival.
 
-use atoll_api::http::{ChangeLine, ChangesQuery, LIMIT_MAX};
+use atoll_api::http::{FeedLine, FeedQuery, LIMIT_MAX};
 use clap::Args;
 
+use crate::delivery::{self, DeliveryArguments};
 use crate::failure::Failure;
 use crate::listing::{Json, Listing};
 use crate::output::{self, Format};
@@ -22,22 +23,40 @@ pub(crate) struct ChangesCommand {
     /// Maximum number of changes. Default: no limit
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u64).range(1..))]
     limit: Option<u64>,
+    /// Show only changes to keys with this prefix
+    #[arg(long, value_name = "TEXT")]
+    prefix: Option<String>,
+    /// Include each key's current value
+    #[arg(long)]
+    values: bool,
+    /// Include what each change wrote
+    #[arg(long)]
+    writes: bool,
+    #[command(flatten)]
+    delivery: DeliveryArguments,
 }
 
 impl ChangesCommand {
     pub(crate) async fn run(self, target: &TargetArguments) -> Result<(), Failure> {
         let limit = self.limit.unwrap_or(u64::MAX);
-        let query = ChangesQuery {
-            since: self.since,
-            collection: self.collection,
-            limit: usize::try_from(limit)
-                .ok()
-                .filter(|limit| *limit <= LIMIT_MAX),
-            follow: self.follow,
-        };
+        let mut query = FeedQuery::default();
+        (query.since, query.collection) = (self.since, self.collection);
+        query.prefix = self.prefix.unwrap_or_default();
+        query.limit = usize::try_from(limit)
+            .ok()
+            .filter(|limit| *limit <= LIMIT_MAX);
+        (query.follow, query.values, query.writes) = (self.follow, self.values, self.writes);
+        if let Some(url) = &self.delivery.to {
+            return Box::pin(delivery::run(url, &self.delivery, query, target)).await;
+        }
+        if (self.values || self.writes) && target.format() == Format::Table {
+            return Err(
+                Failure::usage("a table cannot show --values or --writes").help("add -o json")
+            );
+        }
         let heads = ["TIME", "REGION", "COLLECTION", "KEY", "CHANGE"];
         let mut listing = Listing::new(target.format(), Json::Lines, heads, [24, 6, 10, 20, 7]);
-        let mut changes = target.client().await?.changes(&query).await?;
+        let mut changes = target.client().await?.feed(&query).await?;
         let mut cursor = None;
         while listing.count() < limit
             && let Some(change) = changes.next().await
@@ -62,7 +81,7 @@ impl ChangesCommand {
     }
 }
 
-fn row(change: &ChangeLine) -> [String; 5] {
+fn row(change: &FeedLine) -> [String; 5] {
     [
         change.time.clone(),
         change.region.clone(),
