@@ -1,73 +1,79 @@
-//! Delivers messages that are never stored. Between regions links carry them. Within one, a follower that has listeners
-//! exchanges them with the leader twenty times a second.
+//! Delivers messages that are never stored. Links carry them between regions, and `exchange` within a region.
+//! See docs/develop/messages.md.
 
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+mod exchange;
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use prost::Message as _;
 use tokio::sync::{Notify, watch};
+use tokio::time::{Instant, timeout};
 
 use atoll_core::ReplicaId;
-use atoll_replication::ephemeral::{Message, Queue, Recent, Taken};
+pub use atoll_replication::ephemeral::Message;
+use atoll_replication::ephemeral::{Reader, Recent, Taken};
+use atoll_replication::frame::Encoder;
+use atoll_replication::message::Downstream;
+use atoll_replication::mux::Sender;
 use atoll_replication::source::Source;
 
+pub(crate) use self::exchange::exchange;
 use crate::raft_node::RaftNode;
-use atoll_node_host::chores;
 use atoll_node_host::host::Host;
+use atoll_node_host::memory::{Pool, Reservation};
 use atoll_node_host::subscribers::{Subscribers, Subscription};
-use atoll_node_raft::network;
 
 /// Where the leader takes a follower's messages, and answers with all others.
 pub const PATH: &str = "/internal/v1/raft/ephemeral";
-const EXCHANGED_EVERY: Duration = Duration::from_millis(50);
-const ANSWERED_WITHIN: Duration = Duration::from_secs(1);
+/// The size of one request, response or frame. The last message can exceed it.
+const READ_BYTES: usize = 256 << 10;
+/// The smallest buffer holds a message of 8 MiB on top of the backlog at which publishers wait.
+const BUFFER_BYTES_MIN: usize = 12 << 20;
+const BUFFER_BYTES_MAX: usize = 32 << 20;
+const WAIT_MAX: Duration = Duration::from_secs(10);
+/// A reader can stop counting as healthy without any event.
+const RECHECK_EVERY: Duration = Duration::from_millis(50);
 
 /// The recent messages, and this node's listeners.
 pub struct Ephemeral {
     host: Arc<Host>,
     raft: Arc<RaftNode>,
     sender: OnceLock<u64>,
-    recent: Mutex<Recent>,
+    recent: Mutex<(Recent, Reservation)>,
     news: watch::Sender<()>,
+    acknowledged: Notify,
+    next_reader: AtomicU64,
     listeners: Subscribers<Bytes, Bytes>,
+    has_feed: AtomicBool,
     has_listener: Notify,
 }
 
-/// Both ways between a follower and its leader.
-#[derive(prost::Message)]
-struct Exchange {
-    #[prost(message, repeated, tag = "1")]
-    messages: Vec<Message>,
-    /// How far the follower has the leader's messages; absent in its first call.
-    #[prost(uint64, optional, tag = "2")]
-    position: Option<u64>,
+/// Reads the messages of all channels in order. The buffer keeps what a feed has not read.
+pub struct Feed {
+    ephemeral: Arc<Ephemeral>,
+    reader: Reader,
+    position: u64,
+    news: watch::Receiver<()>,
 }
 
 impl Ephemeral {
     pub(crate) fn new(host: &Arc<Host>, raft: &Arc<RaftNode>) -> Arc<Self> {
+        let pool_bytes = host.memory.capacity(Pool::Replication);
+        let recent = Recent::new(pool_bytes.clamp(BUFFER_BYTES_MIN, BUFFER_BYTES_MAX));
         Arc::new(Ephemeral {
             host: Arc::clone(host),
             raft: Arc::clone(raft),
             sender: OnceLock::default(),
-            recent: Mutex::default(),
+            recent: Mutex::new((recent, host.memory.empty(Pool::Replication))),
             news: watch::Sender::default(),
+            acknowledged: Notify::default(),
+            next_reader: AtomicU64::new(0),
             listeners: Subscribers::default(),
+            has_feed: AtomicBool::new(false),
             has_listener: Notify::default(),
         })
-    }
-
-    /// Changes with each new message.
-    pub(crate) fn news(&self) -> watch::Receiver<()> {
-        self.news.subscribe()
-    }
-
-    pub(crate) fn recent(&self) -> MutexGuard<'_, Recent> {
-        self.recent.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn sender(&self) -> u64 {
-        *self.sender.get_or_init(rand::random)
     }
 
     /// What other nodes announce on a channel.
@@ -77,39 +83,80 @@ impl Ephemeral {
         subscription
     }
 
-    /// Tells those who listen on other nodes. A follower sends only while it has a listener itself.
+    /// What other nodes announce on any channel.
+    pub fn feed(self: &Arc<Self>) -> Feed {
+        self.has_feed.store(true, Ordering::Relaxed);
+        self.has_listener.notify_one();
+        self.feed_as(Reader::Local)
+    }
+
+    pub(crate) fn feed_as(self: &Arc<Self>, kind: fn(u64) -> Reader) -> Feed {
+        let reader = kind(self.next_reader.fetch_add(1, Ordering::Relaxed));
+        let (news, position) = (self.news.subscribe(), self.end());
+        self.acknowledge(reader, position);
+        Feed {
+            ephemeral: Arc::clone(self),
+            reader,
+            position,
+            news,
+        }
+    }
+
+    /// Tells those who listen on other nodes.
     pub fn announce(&self, channel: Bytes, payload: Bytes) {
-        let (origin, sender, mut recent) = (self.raft.replica().0, self.sender(), self.recent());
-        let message = Message {
-            origin,
-            sender,
-            number: recent.end() + 1,
+        self.announce_all(vec![Message {
             channel,
             payload,
-        };
-        recent.take(
-            Taken {
-                message,
-                from: None,
-            },
-            self.host.clock.elapsed(),
-        );
-        drop(recent);
-        self.host.metrics.ephemeral("sent", 1);
+            ..Message::default()
+        }]);
+    }
+
+    /// Sets the origin and sender of each message, and gives the messages consecutive numbers.
+    pub fn announce_all(&self, messages: Vec<Message>) {
+        let (origin, sender) = (self.raft.replica().0, self.sender());
+        self.host.metrics.ephemeral("sent", messages.len() as u64);
+        self.update(|recent, now| {
+            for message in messages {
+                let message = Message {
+                    origin,
+                    sender,
+                    number: recent.end() + 1,
+                    ..message
+                };
+                recent.take(
+                    Taken {
+                        message,
+                        from: None,
+                    },
+                    now,
+                );
+            }
+        });
         self.news.send_replace(());
+    }
+
+    /// Backpressure: waits while a healthy reader has a large backlog.
+    pub async fn wait_for_capacity(&self) {
+        self.wait_until(|recent, now| recent.congested(now).next().is_none())
+            .await;
+    }
+
+    /// Waits until the region's responsive nodes have this node's regional messages.
+    pub async fn flush(&self) {
+        let end = self.end();
+        self.wait_until(|recent, now| recent.is_flushed(end, now))
+            .await;
     }
 
     /// Takes what came from another region, or from a node of this one.
     pub(crate) fn take_ephemeral(&self, messages: &[Message], from: Option<ReplicaId>) {
         let mut new = 0;
         for message in messages {
-            if self.recent().take(
-                Taken {
-                    message: message.clone(),
-                    from,
-                },
-                self.host.clock.elapsed(),
-            ) {
+            let taken = Taken {
+                message: message.clone(),
+                from,
+            };
+            if self.update(|recent, now| recent.take(taken, now)) {
                 self.listeners
                     .send(&message.channel, message.payload.clone());
                 new += 1;
@@ -124,101 +171,115 @@ impl Ephemeral {
         }
     }
 
-    /// Gives a link the messages from `position` on.
-    pub(crate) fn pass_on_ephemeral(&self, source: &mut Source, position: &mut u64) {
-        let dropped = source.pass_on(&self.recent(), position);
-        self.host.metrics.ephemeral("dropped", dropped);
+    fn sender(&self) -> u64 {
+        *self.sender.get_or_init(rand::random)
     }
 
-    /// The leader's answer to a follower; `None` when the call cannot be read.
-    pub fn serve_exchange(&self, call: Bytes) -> Option<Bytes> {
-        let Exchange { messages, position } = Exchange::decode(call).ok()?;
-        let mut position = position.unwrap_or_else(|| self.recent().end());
-        self.take_ephemeral(&messages, None);
-        let follower = messages.first().map(|message| message.sender);
-        let messages = self.gather(&mut position, |sender| Some(sender) != follower);
-        Some(
-            Exchange {
-                messages,
-                position: Some(position),
+    fn end(&self) -> u64 {
+        self.update(|recent, _| recent.end())
+    }
+
+    fn update<T>(&self, change: impl FnOnce(&mut Recent, Duration) -> T) -> T {
+        let mut guard = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
+        let (recent, memory) = &mut *guard;
+        let result = change(recent, self.host.clock.elapsed());
+        if memory.bytes() != recent.bytes() {
+            *memory = self.host.memory.charge(Pool::Replication, recent.bytes());
+        }
+        result
+    }
+
+    fn read(
+        &self,
+        position: &mut u64,
+        bytes: usize,
+        is_wanted: impl Fn(&Taken) -> bool,
+    ) -> Vec<Message> {
+        let (messages, dropped) = self.update(|recent, _| recent.read(position, bytes, is_wanted));
+        self.host.metrics.ephemeral("dropped", dropped);
+        messages
+    }
+
+    fn acknowledge(&self, reader: Reader, position: u64) {
+        self.update(|recent, now| recent.acknowledge(reader, position, now));
+        self.acknowledged.notify_waiters();
+    }
+
+    async fn wait_until(&self, is_ready: impl Fn(&Recent, Duration) -> bool) {
+        let until = Instant::now() + WAIT_MAX;
+        loop {
+            let acknowledged = self.acknowledged.notified();
+            if self.update(|recent, now| is_ready(recent, now)) || Instant::now() >= until {
+                return;
             }
-            .encode_to_vec()
-            .into(),
-        )
+            let _ = timeout(RECHECK_EVERY, acknowledged).await;
+        }
     }
 
-    fn gather(&self, position: &mut u64, is_wanted: impl Fn(u64) -> bool) -> Vec<Message> {
-        let mut queue = Queue::default();
-        let dropped = self.recent().pass_on(position, &mut queue, |taken| {
-            is_wanted(taken.message.sender)
-        });
-        self.host.metrics.ephemeral("dropped", dropped);
-        queue.take()
+    /// Ignores the backlog towards the leader, which may itself be waiting for this node's next poll.
+    async fn wait_for_feeds(&self) {
+        self.wait_until(|recent, now| recent.congested(now).all(|reader| reader == Reader::Uplink))
+            .await;
     }
 }
 
-/// The follower's part.
-pub(crate) async fn exchange(ephemeral: Arc<Ephemeral>) {
-    let (mut sent, mut received) = (0, None);
-    loop {
-        if ephemeral.listeners.is_empty() {
-            (sent, received) = (ephemeral.recent().end(), None);
-            ephemeral.has_listener.notified().await;
+impl Feed {
+    /// Acknowledges the previous messages, and waits for more. Cancel-safe.
+    pub async fn next(&mut self) -> Vec<Message> {
+        let own = self.ephemeral.sender();
+        self.ephemeral.acknowledge(self.reader, self.position);
+        loop {
+            let messages = self
+                .ephemeral
+                .read(&mut self.position, READ_BYTES, |taken| {
+                    taken.message.sender != own
+                });
+            if !messages.is_empty() {
+                return messages;
+            }
+            self.ephemeral.acknowledge(self.reader, self.position);
+            self.changed().await;
         }
-        if let Some(leader) = ephemeral.raft.group.followed() {
-            let messages = ephemeral.gather(&mut sent, |sender| sender == ephemeral.sender());
-            let position = received
-                .take()
-                .filter(|(of, _)| *of == leader)
-                .and_then(|(_, position)| position);
-            let (call, envelope) = (
-                Exchange { messages, position }.encode_to_vec(),
-                network::envelope(&ephemeral.raft.identity, leader.id),
-            );
-            let answer = ephemeral
-                .raft
-                .region_nodes
-                .call(
-                    &leader.node.address,
-                    PATH,
-                    envelope,
-                    call.into(),
-                    ANSWERED_WITHIN,
-                )
-                .await;
-            if let Some(answer) = answer.ok().and_then(|answer| Exchange::decode(answer).ok()) {
-                ephemeral.take_ephemeral(&answer.messages, None);
-                received = Some((leader, answer.position));
+    }
+
+    pub(crate) async fn changed(&mut self) {
+        // The feed keeps the sender alive.
+        let _ = self.news.changed().await;
+    }
+
+    /// Gives a link as many messages as its connection accepts now.
+    pub(crate) fn send_to(
+        &mut self,
+        source: &mut Source,
+        sender: &mut Sender,
+        encoder: &mut Encoder,
+    ) {
+        let (ephemeral, position) = (&self.ephemeral, &mut self.position);
+        if *position == ephemeral.end() {
+            return;
+        }
+        if sender.has_switched() {
+            let bytes = sender.batch_bytes().min(READ_BYTES);
+            let messages = ephemeral.read(position, bytes, |taken| source.carries_message(taken));
+            if !messages.is_empty() {
+                sender.push_batch(
+                    encoder.encode(&Downstream::Ephemeral(messages)),
+                    ephemeral.host.clock.elapsed(),
+                );
             }
         } else {
-            sent = ephemeral.recent().end();
+            let dropped = ephemeral.update(|recent, _| source.pass_on(recent, position));
+            ephemeral.host.metrics.ephemeral("dropped", dropped);
         }
-        chores::rest(EXCHANGED_EVERY).await;
+        ephemeral.acknowledge(self.reader, *position);
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use futures_util::FutureExt as _;
-
-    use super::*;
-    use crate::fixture::Fixture;
-
-    #[tokio::test]
-    async fn a_repeated_exchange_delivers_a_message_once_and_does_not_echo_it() {
-        let eu = Fixture::new().await;
-        let [leader, follower] = [(); 2].map(|()| Ephemeral::new(&eu.host, &eu.raft));
-        let mut listener = leader.listen("room".into());
-        follower.announce("room".into(), "hello".into());
-        let call = Exchange {
-            messages: follower.gather(&mut 0, |_| true),
-            position: None,
-        };
-        for _ in 0..2 {
-            let response = leader.serve_exchange(call.encode_to_vec().into()).unwrap();
-            assert!(Exchange::decode(response).unwrap().messages.is_empty());
-        }
-        assert_eq!(listener.next().now_or_never().flatten().unwrap(), "hello");
-        assert_eq!(listener.next().now_or_never(), None);
+impl Drop for Feed {
+    fn drop(&mut self) {
+        self.ephemeral
+            .update(|recent, _| recent.remove(self.reader));
+        let unread = self.ephemeral.end() - self.position;
+        self.ephemeral.host.metrics.ephemeral("dropped", unread);
     }
 }

@@ -178,7 +178,7 @@ impl LocalRegion {
         &self.consensus
     }
 
-    pub fn ephemeral(&self) -> &Ephemeral {
+    pub fn ephemeral(&self) -> &Arc<Ephemeral> {
         &self.ephemeral
     }
 

@@ -120,7 +120,8 @@ async fn exchange(http: V1, request: Request) -> Answer {
     let answer = http
         .node()
         .ephemeral()
-        .serve_exchange(whole(request.into_body()).await?);
+        .serve_exchange(whole(request.into_body()).await?)
+        .await;
     let unreadable = || Refused::new(Reason::InvalidValue, "cannot decode the messages");
     Ok(Response::new(answer.ok_or_else(unreadable)?.into()))
 }

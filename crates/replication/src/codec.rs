@@ -27,6 +27,7 @@ const WELCOME: u8 = 16;
 const BATCH: u8 = 17;
 const HEARTBEAT: u8 = 18;
 const PONG: u8 = 19;
+const EPHEMERAL: u8 = 20;
 
 const CODEC_PLAIN: u32 = 0;
 const CODEC_ZSTD: u32 = 1;
@@ -172,6 +173,10 @@ pub(crate) fn pack_downstream(message: &Downstream, zstd: &mut Zstd) -> (u8, Vec
             };
             (WELCOME, welcome.encode_to_vec())
         }
+        Downstream::Ephemeral(messages) => {
+            let messages = messages.clone();
+            (EPHEMERAL, pb::Ephemeral { messages }.encode_to_vec())
+        }
         Downstream::Batch(batch) => (BATCH, pack_batch(batch, zstd)),
         Downstream::Heartbeat(Heartbeat {
             source_ms,
@@ -249,6 +254,10 @@ pub(crate) fn unpack_downstream(
                 hearing: unpack_rows(hearing)?,
                 ephemeral,
             })
+        }
+        EPHEMERAL => {
+            let pb::Ephemeral { messages } = read(payload)?;
+            Downstream::Ephemeral(messages)
         }
         PONG => {
             let pb::Pong {

@@ -175,6 +175,8 @@ pub enum Downstream {
     Heartbeat(Heartbeat),
     /// Clock answer.
     Pong(Pong),
+    /// Messages that are never stored. Only for a target that [multiplexes](Hello::multiplexes).
+    Ephemeral(Vec<ephemeral::Message>),
 }
 
 /// Protocol Buffers messages.
@@ -345,6 +347,12 @@ pub(crate) mod pb {
         pub(crate) hearing: Vec<Row>,
         #[prost(message, repeated, tag = "6")]
         pub(crate) ephemeral: Vec<super::ephemeral::Message>,
+    }
+
+    #[derive(Clone, PartialEq, Message)]
+    pub(crate) struct Ephemeral {
+        #[prost(message, repeated, tag = "1")]
+        pub(crate) messages: Vec<super::ephemeral::Message>,
     }
 
     #[derive(Clone, PartialEq, Message)]

@@ -108,6 +108,12 @@ impl Sender {
         }
     }
 
+    /// Whether the peer reads records.
+    #[must_use]
+    pub fn has_switched(&self) -> bool {
+        self.compressor.is_some()
+    }
+
     /// Handles a signal from the peer.
     pub fn on_signal(&mut self, signal: Signal, now: Duration) {
         match signal {

@@ -221,13 +221,22 @@ impl Source {
     /// Has the next heartbeat carry the messages from `position` on, as far as this link carries entries of their origins.
     /// Answers with how many were dropped.
     pub fn pass_on(&mut self, recent: &Recent, position: &mut u64) -> u64 {
-        recent.pass_on(position, &mut self.ephemeral, |Taken { message, from }| {
-            let is_carried = self.carries == Carries::Everything || from.is_none();
-            is_carried
-                && !self.is_held
-                && message.origin != self.target.0
-                && *from != Some(self.target)
-        })
+        let (messages, mut dropped) =
+            recent.read(position, usize::MAX, |taken| self.carries_message(taken));
+        for message in &messages {
+            dropped += u64::from(!self.ephemeral.push(message));
+        }
+        dropped
+    }
+
+    /// Whether this link carries an ephemeral message.
+    #[must_use]
+    pub fn carries_message(&self, Taken { message, from }: &Taken) -> bool {
+        (self.carries == Carries::Everything || from.is_none())
+            && !self.is_held
+            && !message.is_regional
+            && message.origin != self.target.0
+            && *from != Some(self.target)
     }
 
     /// What the target is known to have.

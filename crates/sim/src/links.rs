@@ -387,7 +387,7 @@ impl World {
                 }
                 self.commit(to);
             }
-            Downstream::Pong(_) => {}
+            Downstream::Pong(_) | Downstream::Ephemeral(_) => {}
         }
         Ok(())
     }

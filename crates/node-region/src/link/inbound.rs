@@ -328,6 +328,11 @@ impl Inbound {
             Downstream::Batch(batch) => self.receive(from, link, &batch, now),
             Downstream::Heartbeat(heartbeat) => self.beaten(from, link, &heartbeat, now),
             Downstream::Pong(pong) => self.timed(from, &pong, now),
+            Downstream::Ephemeral(messages) => {
+                if let Some(source) = self.connection(from, link).and_then(|open| open.source) {
+                    self.node.ephemeral.take_ephemeral(&messages, Some(source));
+                }
+            }
         }
     }
 

@@ -14,6 +14,7 @@ use atoll_core::collection::Regions;
 use atoll_core::{Dot, RegionName, ReplicaId, VersionVector, wire};
 use atoll_replication::cadence::Pace;
 use atoll_replication::clock::TargetClock;
+use atoll_replication::ephemeral::Reader;
 use atoll_replication::frame::Encoder;
 use atoll_replication::log::{Arrived, Log};
 use atoll_replication::message::{Batch, Downstream, Hello, Upstream, Welcome};
@@ -107,7 +108,9 @@ async fn converse(
     let mut arrivals = node.raft.published.arrivals();
     let mut revision = node.peers.revision();
     let mut flushes = node.peers.flushes.subscribe();
-    let (mut messages, mut position) = (node.ephemeral.news(), node.ephemeral.recent().end());
+    let mut messages = node.ephemeral.feed_as(Reader::Link);
+    // On a full connection, entries and ephemeral messages alternate.
+    let mut is_turn_of_messages = false;
     loop {
         if node.raft.published.is_replacing() {
             return Err(
@@ -132,6 +135,11 @@ async fn converse(
             };
             let now = node.host.clock.now();
             throttle.regulate(&mut sender);
+            if !sender.has_switched()
+                || (sender.batch_bytes() > 0 && std::mem::take(&mut is_turn_of_messages))
+            {
+                messages.send_to(&mut source, &mut sender, &mut encoder);
+            }
             while sender.accepts_control() {
                 let began = node.host.metrics.traces().begin();
                 source.limit_batches(sender.batch_bytes());
@@ -147,10 +155,12 @@ async fn converse(
                     sender.push_batch(frame, now.elapsed);
                     shipped.tell(node, &source, batch, began);
                     last_batch_at = now.elapsed;
+                    is_turn_of_messages = true;
                 } else {
                     sender.push_control(frame);
                 }
             }
+            messages.send_to(&mut source, &mut sender, &mut encoder);
             match sender.next_chunk(node.host.clock.elapsed()) {
                 Some(chunk) => permit.send(chunk),
                 None => break false,
@@ -181,7 +191,7 @@ async fn converse(
                 }
             }
             _ = frames.reserve(), if is_blocked => {}
-            _ = messages.changed() => node.ephemeral.pass_on_ephemeral(&mut source, &mut position),
+            () = messages.changed() => {}
             _ = flushes.changed() => source.flush(),
             _ = arrivals.changed(), if source.awaits_entries() => {}
             _ = revision.changed(), if source.awaits_knowledge() => {}

@@ -421,6 +421,7 @@ fn a_busy_link_still_beats_and_answers_the_clock_first() {
             Some(Downstream::Heartbeat(_)) => "h",
             Some(Downstream::Batch(_)) => "b",
             Some(Downstream::Pong(_)) => "p",
+            Some(Downstream::Ephemeral(_)) => "e",
             None => "-",
         };
     }

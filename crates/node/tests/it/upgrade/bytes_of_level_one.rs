@@ -95,7 +95,7 @@ fn its_link_is_read_whole_and_written_the_same() {
         match message {
             Downstream::Batch(batch) => sent.extend_from_slice(&batch.entries),
             Downstream::Heartbeat(heartbeat) => rows.extend(&heartbeat.hearing),
-            Downstream::Welcome(_) | Downstream::Pong(_) => {}
+            Downstream::Welcome(_) | Downstream::Pong(_) | Downstream::Ephemeral(_) => {}
         }
     }
     assert!(!rows.is_empty() && rows.iter().all(|row| row.offer.is_none()));

@@ -375,7 +375,10 @@ impl Net {
         while let Some(frame) = connection.down_decoder.next().unwrap() {
             let announced = match &frame {
                 Downstream::Heartbeat(heartbeat) => Some(heartbeat.vector.clone()),
-                Downstream::Welcome(_) | Downstream::Batch(_) | Downstream::Pong(_) => None,
+                Downstream::Welcome(_)
+                | Downstream::Batch(_)
+                | Downstream::Pong(_)
+                | Downstream::Ephemeral(_) => None,
             };
             self.said.push(Said {
                 from,
@@ -402,7 +405,7 @@ impl Net {
                     region.knowledge.learn_regions(&heartbeat.regions);
                     region.knowledge.learn_hearing(&heartbeat.hearing);
                 }
-                Downstream::Pong(_) => {}
+                Downstream::Pong(_) | Downstream::Ephemeral(_) => {}
             }
         }
         let ack = Ack {
