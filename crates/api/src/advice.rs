@@ -17,7 +17,7 @@ const SEPARATORS: [char; 4] = ['/', ':', '-', '_'];
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Advice {
-    /// Those that have conflicts, most first.
+    /// Those that have conflicts or shared queues, most first.
     pub collections: Vec<CollectionAdvice>,
     /// The `since` of the rows that were too many to be looked at.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -84,6 +84,8 @@ pub struct Tally {
     /// By the pointer of their field.
     cures: BTreeMap<(Cure, String), u64>,
     has_guessed: bool,
+    /// The pops and keys of Redis lists from which several regions pop.
+    queues: BTreeSet<(u64, String)>,
 }
 
 impl Tally {
@@ -96,6 +98,7 @@ impl Tally {
             keys: HashMap::new(),
             cures: BTreeMap::new(),
             has_guessed: false,
+            queues: BTreeSet::new(),
         }
     }
 
@@ -131,6 +134,38 @@ impl Tally {
         {
             *self.cures.entry(cure).or_default() += 1;
         }
+    }
+
+    /// Counts the pops of a Redis list from which several regions pop.
+    pub fn add_queue(&mut self, key: &str, pops: u64) {
+        self.queues.insert((pops, key.to_owned()));
+    }
+
+    fn queue_remedy(&self, store: &str) -> Option<Remedy> {
+        let pops = self
+            .queues
+            .iter()
+            .map(|(pops, _)| *pops)
+            .reduce(u64::saturating_add)?;
+        let keys = Vec::from_iter(
+            self.queues
+                .iter()
+                .rev()
+                .take(NAMED_MAX)
+                .map(|(_, key)| format!("{key:?}")),
+        );
+        Some(Remedy {
+            exact: false,
+            summary: format!(
+                "Several regions pop from {}, so a job can run twice. Give a queue one home region, or use `at: Majority`.",
+                keys.join(", ")
+            ),
+            manifest: format!(
+                "# in the spec of {}\nwrites: {{ at: Home, home: {{ by: Key, regions: [REGION] }} }}\n",
+                self.spec.name
+            ),
+            ..self.remedy(store, Cure::Home, "", pops)
+        })
     }
 
     fn cure(
@@ -199,7 +234,11 @@ impl Tally {
         CollectionAdvice {
             collection: self.spec.name.to_string(),
             conflicts: self.rows,
-            remedies: remedies.collect(),
+            remedies: self
+                .queue_remedy(store)
+                .into_iter()
+                .chain(remedies)
+                .collect(),
             prefixes: hottest(prefixes),
             keys: hottest(self.keys),
         }

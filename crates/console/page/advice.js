@@ -18,7 +18,7 @@ function ofCollection({ collection, conflicts, keys, prefixes, remedies }) {
       "div.version",
       {},
       element("h3", {}, `A ${kind === "Home" ? "home region" : kind} prevents ${exact ? "" : "up to "}${counted(prevents, "conflict")}`),
-      element("meter", { max: conflicts, value: prevents, "aria-label": `Share of conflicts that a ${kind} prevents` }),
+      element("meter", { max: Math.max(conflicts, prevents), value: prevents, "aria-label": `Share of conflicts that a ${kind} prevents` }),
       element("p", {}, summary),
       code(manifest.trim()),
     );

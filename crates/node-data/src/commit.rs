@@ -5,7 +5,7 @@ use std::time::Duration;
 use atoll_api::http::WriteConcern;
 use atoll_client::otlp;
 use atoll_core::intent::{Intent, Refusal};
-use atoll_core::{Dot, RegionName, Timestamp, VersionVector};
+use atoll_core::{Dot, RegionName, VersionVector};
 use atoll_store::{Request, Written};
 
 use super::scripts::ScriptStep;
@@ -179,12 +179,10 @@ impl Data {
         let catalog = self.node().catalog();
         request.deletes_expired = catalog.level >= atoll_core::Level::EXPIRED_DELETES
             && self.expiry_in_doubt_since_ms().is_some();
-        let written = if let Some(dot) = confirms {
-            Written {
-                entry: Some((dot, Timestamp::default())),
-                ..Written::default()
-            }
-        } else if catalog.is_held(&request) {
+        if let Some(dot) = confirms {
+            return Ok(Box::pin(self.reachable_holders(dot, concern, within)).await);
+        }
+        let written = if catalog.is_held(&request) {
             Box::pin(self.node().consensus().write_by_majority(request, within)).await?
         } else if request.is_drop() {
             Box::pin(self.node().drop_collection(request)).await?
@@ -200,6 +198,28 @@ impl Data {
             seen_by,
             home: None,
         })
+    }
+
+    /// Waits for the write concern of an earlier entry, and lists the reachable regions that have the entry.
+    async fn reachable_holders(
+        &self,
+        dot: Dot,
+        concern: WriteConcern,
+        within: Duration,
+    ) -> Receipt {
+        let (mut holders, _) = self.node().confirm(dot, concern, within).await;
+        let (catalog, members) = (self.node().catalog(), self.node().members());
+        holders.retain(|holder| {
+            catalog
+                .regions
+                .name(*holder)
+                .is_some_and(|name| !members.is_away(name))
+        });
+        Receipt {
+            written: Written::default(),
+            seen_by: Some(shown_regions(&catalog.regions, &holders)),
+            home: None,
+        }
     }
 
     pub(super) fn check_concern(&self, concern: WriteConcern) -> Result<(), DataError> {

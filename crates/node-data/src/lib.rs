@@ -8,7 +8,7 @@
 //! | [`list`] | keys in order |
 //! | [`revisions`] | CouchDB's databases; [`batch`] writes many revisions |
 //! | [`texts`] | what Yjs shares; [`yjs`] reads its updates |
-//! | [`mixed`] | Redis' commands |
+//! | [`mixed`] | Redis' commands; [`expirations`] lists expiring keys; [`shared_queues`] finds pops in several regions |
 //! | [`scripts`] | routes Redis scripts; [`key_locks`] orders them with other writes |
 //! | [`workers`] | runs users' code in other processes |
 //! | [`restore`] | writes an archive's keys back |
@@ -43,6 +43,7 @@ mod cursor;
 mod deleting;
 mod dropping;
 mod error;
+mod expirations;
 mod feed;
 mod filtering;
 pub mod functions;
@@ -65,6 +66,7 @@ mod revisions;
 mod rights;
 pub mod scripts;
 mod session;
+mod shared_queues;
 mod texts;
 mod watchers;
 pub mod workers;
@@ -106,6 +108,7 @@ use atoll_node_raft::group::Leader;
 use atoll_node_raft::rounds::Rounds;
 pub use atoll_node_raft::write_error::{WriteError, reason_of_rejection};
 use atoll_node_raft::write_stream::WriteStreams;
+pub use atoll_node_region::ephemeral::Message as EphemeralMessage;
 use atoll_node_region::node::LocalRegion;
 
 /// Reads at once that may be as long as an answer; others wait.

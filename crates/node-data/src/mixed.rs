@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use atoll_api::http::WriteConcern;
 use atoll_core::expand::Failure;
@@ -13,7 +14,7 @@ use atoll_core::state::SlotName;
 use atoll_core::types::mixed::{
     Batch, Call, Draft, Outcome, Protocol, Reply, Scope, Watched, names,
 };
-use atoll_core::{CollectionName, Dot};
+use atoll_core::{CollectionName, Dot, VersionVector};
 use atoll_store::engine::{Budgeted, Read};
 use atoll_store::mixed::Space;
 use atoll_store::{StoreError, Written};
@@ -145,16 +146,13 @@ impl Data {
         .await
     }
 
-    /// Commits one entry.
-    pub async fn write_batch(&self, batch: &Batch) -> Result<Written, DataError> {
-        self.write_batch_as(batch, None).await
-    }
-
-    /// Like [`Data::write_batch`], optionally on behalf of scripts.
-    pub async fn write_batch_as(
+    /// Commits one entry, once the deciding leader has what was `seen`.
+    pub async fn write_batch(
         &self,
         batch: &Batch,
         script: Option<ScriptStep>,
+        seen: VersionVector,
+        timeout: Option<Duration>,
     ) -> Result<Written, DataError> {
         self.check_current(|data| data.check_batch(batch)).await?;
         let needed = batch.level();
@@ -165,6 +163,8 @@ impl Data {
         }
         let mut write = Write::of(batch.intents());
         write.script = script;
+        write.seen.extend((!seen.is_empty()).then_some(seen));
+        write.within = timeout.unwrap_or(write.within);
         let intents = &write.request.intents;
         if intents
             .iter()
@@ -241,25 +241,32 @@ impl Data {
         self.node().raft().published.pushes.subscribe(root)
     }
 
-    /// How many regions have an entry on disk, once there are so many or the time is over.
+    /// How many reachable regions have a vector on disk, including this one. Waits for `wanted` regions, but can return fewer early.
     pub async fn regions_with(
         &self,
-        dot: Dot,
+        vector: &VersionVector,
         wanted: usize,
-        within: Duration,
+        until: Instant,
     ) -> Result<usize, DataError> {
         let wanted = wanted.min(self.regions()).try_into().unwrap_or(u8::MAX);
-        let asking = Write {
-            confirms: Some(dot),
-            concern: WriteConcern::Regions(wanted),
-            within,
-            ..Write::of(Vec::new())
-        };
-        match self.write(asking).await.result {
-            Ok(receipt) => Ok(receipt.seen_by.map_or(1, |regions| regions.len())),
-            Err(DataError::ConcernNotMet { seen_by, .. }) => Ok(seen_by.len()),
-            Err(error) => Err(error),
+        let mut common: Option<Vec<String>> = None;
+        let dots = Vec::from_iter(vector.iter().map(|(origin, seq)| Dot::new(origin, seq)));
+        for dot in dots {
+            let asking = Write {
+                confirms: Some(dot),
+                concern: WriteConcern::Regions(wanted),
+                within: until.saturating_duration_since(Instant::now()),
+                ..Write::of(Vec::new())
+            };
+            let mut holders = match self.write(asking).await.result {
+                Ok(receipt) => receipt.seen_by.unwrap_or_default(),
+                Err(DataError::ConcernNotMet { seen_by, .. }) => seen_by,
+                Err(error) => return Err(error),
+            };
+            holders.retain(|name| common.as_ref().is_none_or(|all| all.contains(name)));
+            common = Some(holders);
         }
+        Ok(common.map_or(1, |all| all.len().max(1)))
     }
 
     /// How many regions count for a write concern.

@@ -15,6 +15,7 @@ use atoll_node_host::memory::MemoryBudget;
 use atoll_node_host::subscribers::Subscription;
 use atoll_node_host::surroundings::Work;
 use atoll_node_host::telemetry::Metrics;
+use atoll_node_region::ephemeral::{Feed, Message};
 
 /// How a region is doing, in brief.
 pub struct Health {
@@ -67,6 +68,19 @@ impl Data {
             self.node().replica(),
             self.node().raft().published.replacements(),
         )
+    }
+
+    pub fn replica(&self) -> ReplicaId {
+        self.node().replica()
+    }
+
+    pub fn connections_max(&self) -> usize {
+        self.node().config().limits.connections
+    }
+
+    /// Changes when this node has applied entries.
+    pub fn arrivals(&self) -> tokio::sync::watch::Receiver<u64> {
+        self.node().arrivals()
     }
 
     /// All that this node has applied.
@@ -123,5 +137,25 @@ impl Data {
     /// One of those, to the listeners of all other nodes.
     pub fn announce(&self, channel: Bytes, payload: Bytes) {
         self.node().ephemeral().announce(channel, payload);
+    }
+
+    /// Like [`Data::announce`], for messages that get consecutive numbers.
+    pub fn announce_all(&self, messages: Vec<Message>) {
+        self.node().ephemeral().announce_all(messages);
+    }
+
+    /// Other nodes' ephemeral messages on all channels.
+    pub fn ephemeral_feed(&self) -> Feed {
+        self.node().ephemeral().feed()
+    }
+
+    /// Waits while a healthy node or link has a large backlog of ephemeral messages.
+    pub async fn wait_for_ephemeral_capacity(&self) {
+        self.node().ephemeral().wait_for_capacity().await;
+    }
+
+    /// Waits until the region's responsive nodes have this node's regional messages.
+    pub async fn flush_ephemeral(&self) {
+        self.node().ephemeral().flush().await;
     }
 }

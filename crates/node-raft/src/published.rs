@@ -116,6 +116,8 @@ pub struct Published {
     pub waiters: Waiters<(CollectionName, atoll_core::revisions::keys::Name)>,
     /// Those that wait for a list or sorted set to get elements.
     pub pushes: Waiters<atoll_core::state::SlotName>,
+    /// The expired keys that this region has garbage-collected since the node started.
+    pub expired: AtomicU64,
     pub chunks: BufferedChunks,
     pub suspects: Suspects,
     pub users: UserChanges,
@@ -143,6 +145,7 @@ impl Published {
             tail_bytes_max: TAIL_BYTES,
             replacing: AtomicBool::new(false),
             replacements: AtomicU64::new(0),
+            expired: AtomicU64::new(0),
             salvaging: AtomicBool::new(false),
             metrics,
             began: Instant::now(),
@@ -197,6 +200,7 @@ impl Published {
             self.users.note(Some(access));
         }
         self.metrics.expired(expired);
+        self.expired.fetch_add(expired, Ordering::Relaxed);
         self.chunks.add(chunks);
         for slot in damaged {
             self.suspects.add(Range::of(&slot));

@@ -1,4 +1,4 @@
-//! What a node says of itself: `INFO`, `COMMAND` and `CONFIG`.
+//! What a node says of itself: `COMMAND` and `CONFIG`.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -10,6 +10,7 @@ use atoll_core::types::mixed::{
 };
 
 use crate::client::Client;
+use crate::notifications::setting::{self, KeyspaceEvents};
 use crate::refusals::{self, Answer, lower};
 use crate::{Redis, locked};
 
@@ -17,13 +18,12 @@ use crate::{Redis, locked};
 pub(crate) const VERSION: &str = "7.2.0";
 
 /// What is so here, in the words of Redis' settings.
-const FACTS: [(&str, &str); 8] = [
+const FACTS: [(&str, &str); 7] = [
     ("appendfsync", "always"),
     ("appendonly", "yes"),
     ("cluster-enabled", "no"),
     ("maxmemory", "0"),
     ("maxmemory-policy", "noeviction"),
-    ("notify-keyspace-events", ""),
     ("save", ""),
     ("timeout", "0"),
 ];
@@ -82,11 +82,10 @@ pub(crate) fn answer(redis: &Redis, call: &Call) -> Answer<Reply> {
         // Without DOCS, redis-cli shows the help that it has itself.
         ("command", ..) => return Err(refusals::subcommand(call, "COUNT, GETKEYS, INFO, LIST")),
         ("config", Some("get"), [_, ..]) => get_settings(redis, rest),
-        ("config", Some("set"), [_, ..]) if rest.len().is_multiple_of(2) => {
-            set_settings(redis, rest)?
+        ("config", Some("resetstat"), []) => {
+            redis.statistics.reset();
+            Reply::OK
         }
-        // INFO has no counts to reset.
-        ("config", Some("resetstat"), []) => Reply::OK,
         ("config", ..) => return Err(refusals::subcommand(call, "GET, SET, RESETSTAT")),
         _ => return Err(call.command.wrong_arity().into()),
     })
@@ -128,6 +127,14 @@ fn described(command: &Command) -> Reply {
 fn get_settings(redis: &Redis, patterns: &[Bytes]) -> Reply {
     let mut all = BTreeMap::from(FACTS.map(|(name, value)| (name.to_owned(), value.to_owned())));
     all.insert("databases".into(), redis.databases.len().to_string());
+    all.insert(
+        "maxclients".into(),
+        redis.data.connections_max().to_string(),
+    );
+    all.insert(
+        setting::NAME.into(),
+        redis.notifications.enabled().to_string(),
+    );
     all.insert("proto-max-bulk-len".into(), VALUE_BYTES_MAX.to_string());
     for (name, value) in locked(&redis.settings.0).iter() {
         all.extend(
@@ -147,92 +154,24 @@ fn get_settings(redis: &Redis, patterns: &[Bytes]) -> Reply {
     )
 }
 
-fn set_settings(redis: &Redis, pairs: &[Bytes]) -> Answer<Reply> {
+pub(crate) fn set_settings(client: &Client, pairs: &[Bytes]) -> Answer<()> {
+    let (redis, mut events) = (&client.redis, None);
     let mut layouts = locked(&redis.settings.0).clone();
     for [name, value] in pairs.as_chunks().0 {
         let name = lower(name).replace("ziplist", "listpack");
         match layouts.get_mut(&*name) {
             Some(layout) => *layout = refusals::integer(value)?,
+            None if name == setting::NAME => {
+                let parsed = String::from_utf8_lossy(value).parse::<KeyspaceEvents>();
+                events = Some(parsed.map_err(|why| format!("ERR CONFIG SET failed: {why}"))?);
+            }
             None if FACTS.contains(&(&name, &lower(value))) => {}
-            None => return Err(format!("ERR CONFIG SET failed (possibly related to argument '{name}') - configure the store in its GeoStore manifest; keys are never evicted, and /v1/changes reports key changes").into()),
+            None => return Err(format!("ERR CONFIG SET failed (possibly related to argument '{name}') - configure the store in its GeoStore manifest; keys are never evicted").into()),
         }
+    }
+    if let Some(events) = events {
+        redis.notifications.set(client, events)?;
     }
     *locked(&redis.settings.0) = layouts;
-    Ok(Reply::OK)
-}
-
-pub(crate) async fn info(client: &Client, asked: &[Bytes]) -> Answer<Reply> {
-    let wants = |title: &str| {
-        asked.is_empty()
-            || asked.iter().any(|name| {
-                ["all", "default", "everything", &title.to_lowercase()].contains(&&*lower(name))
-            })
-    };
-    let (redis, mut keyspace) = (&client.redis, String::new());
-    for (number, scope) in redis
-        .databases
-        .iter()
-        .enumerate()
-        .filter(|_| wants("Keyspace"))
-    {
-        if let Ok(Reply::Integer(keys @ 1..)) = client.ask(scope, vec!["dbsize".into()]).await {
-            keyspace += &format!("db{number}:keys={keys}\n");
-        }
-    }
-    let sections = [
-        (
-            "Server",
-            format!(
-                "redis_version:{VERSION}\nredis_mode:standalone\narch_bits:{}\nserver_name:atoll\natoll_version:{}\n",
-                usize::BITS,
-                env!("CARGO_PKG_VERSION")
-            ),
-        ),
-        (
-            "Clients",
-            format!(
-                "connected_clients:{}\nblocked_clients:{}\n",
-                redis.connections.len(),
-                redis.blocked.len()
-            ),
-        ),
-        (
-            "Memory",
-            format!(
-                "maxmemory:0\nmaxmemory_policy:noeviction\nnumber_of_cached_scripts:{}\n",
-                redis.scripts.count()
-            ),
-        ),
-        ("Persistence", "loading:0\naof_enabled:1\n".into()),
-        ("Replication", "role:master\nconnected_slaves:0\n".into()),
-        ("Cluster", "cluster_enabled:0\n".into()),
-        ("Keyspace", keyspace),
-        ("Atoll", of_region(client)),
-    ];
-    let shown = sections
-        .iter()
-        .filter(|(title, _)| wants(title))
-        .map(|(title, lines)| format!("# {title}\n{lines}"));
-    Ok(Vec::from_iter(shown)
-        .join("\n")
-        .replace('\n', "\r\n")
-        .into())
-}
-
-fn of_region(client: &Client) -> String {
-    let mut lines = format!("region:{}\n", client.data.identity().region);
-    if let Ok(health) = client.data.health() {
-        for link in health.links {
-            let state = format!("{:?}", link.state).to_lowercase();
-            lines += &format!(
-                "link_{}:state={state},lag_seconds={:.3},entries={}\n",
-                link.from, link.lag_seconds, link.lag_entries
-            );
-        }
-        lines += &format!(
-            "conflicts_total:{}\nconflicts_open:{}\n",
-            health.ledger_rows, health.open_conflicts
-        );
-    }
-    lines
+    Ok(())
 }

@@ -16,12 +16,10 @@ use crate::client::Client;
 use crate::connection::Connection;
 use crate::memory::REQUEST_BYTES_MAX;
 use crate::pops::{Place, Rest};
-use crate::refusals::{self, Answer, Refused};
+use crate::refusals::{Answer, Refused};
 
 const FOR_EVER: Duration = Duration::from_secs(10 * 365 * 86_400);
 const KEYS_MAX: usize = 1000;
-/// One question to the leader waits so long.
-const ASKS_FOR: Duration = Duration::from_secs(5);
 
 impl Connection {
     /// Readers take nothing away, so they need no queue: every new entry wakes them all.
@@ -55,7 +53,7 @@ impl Connection {
         }
         let nothing = Reply::NilArray.encoded(self.client.protocol);
         loop {
-            let reply = self.client.run_one(call.clone()).await?;
+            let reply = self.run_alone(call.clone()).await?;
             if reply != nothing || Instant::now() >= until {
                 return Ok(reply);
             }
@@ -94,7 +92,7 @@ impl Connection {
             let root = client.scope().locate(name).ok()?;
             Some((name, root.clone(), client.redis.pops.place(root, kind)))
         }));
-        let reply = self.client.run_one(call.clone()).await?;
+        let reply = self.run_alone(call.clone()).await?;
         if is_something(&reply) {
             return Ok(reply);
         }
@@ -125,33 +123,11 @@ impl Connection {
         Ok(nothing)
     }
 
-    /// How many other regions have this connection's last write.
-    pub(crate) async fn wait(&mut self, call: &Call) -> Answer<Reply> {
-        let others = usize::try_from(refusals::integer(&call.arguments[0])?).unwrap_or(0);
-        let ms = u64::try_from(refusals::integer(&call.arguments[1])?)
-            .map_err(|_| "ERR timeout is negative")?;
-        let (until, data) = (
-            deadline((ms > 0).then(|| Duration::from_millis(ms))),
-            self.client.data.clone(),
-        );
-        let Some(dot) = self.client.last_write else {
-            return Ok(data.regions().saturating_sub(1).into());
-        };
-        loop {
-            let within = until
-                .saturating_duration_since(Instant::now())
-                .min(ASKS_FOR);
-            let regions = self
-                .while_connected(Box::pin(data.regions_with(dot, others + 1, within)))
-                .await??;
-            if regions > others || regions >= data.regions() || Instant::now() >= until {
-                return Ok(regions.saturating_sub(1).into());
-            }
-        }
-    }
-
     /// Earlier answers go out meanwhile. Nothing is taken for a client that has left.
-    async fn while_connected<T>(&mut self, waiting: impl Future<Output = T>) -> Answer<T> {
+    pub(crate) async fn while_connected<T>(
+        &mut self,
+        waiting: impl Future<Output = T>,
+    ) -> Answer<T> {
         let (redis, mut waiting) = (Arc::clone(&self.client.redis), pin!(waiting));
         let _counted = redis.blocked.token();
         let mut detached = pin!(self.client.data.clone().detached());
@@ -169,7 +145,7 @@ impl Connection {
     }
 }
 
-fn deadline(timeout: Option<Duration>) -> Instant {
+pub(crate) fn deadline(timeout: Option<Duration>) -> Instant {
     Instant::now() + timeout.unwrap_or(FOR_EVER).min(FOR_EVER)
 }
 

@@ -1,28 +1,31 @@
-//! Who listens to which channel on this node. Messages reach other nodes and regions as ephemeral ones: at most once.
+//! Routes pub/sub messages to this node's subscribers, and to other nodes. See docs/develop/messages.md.
 
-use std::collections::{BTreeMap, HashMap};
-use std::sync::Mutex;
+pub(crate) mod census;
+mod holding;
+mod inbox;
+pub(crate) mod wire;
 
-use bytes::{Buf as _, Bytes};
-use tokio::sync::mpsc;
-use tokio_util::sync::CancellationToken;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard};
 
+use bytes::Bytes;
+use tokio::sync::{Notify, Semaphore};
+use tokio::time::Instant;
+
+use atoll_core::VersionVector;
 use atoll_core::types::mixed::glob;
 use atoll_node_data::Data;
 
+use self::census::Census;
+use self::holding::Holding;
+pub(crate) use self::inbox::Inbox;
 use crate::locked;
 
-/// The one ephemeral channel of all messages. No text has this name.
-const CARRIER: Bytes = Bytes::from_static(b"\0redis");
-
-/// The first word of a relayed message holds the channel's length. The copy for one database has the database's number above this
-/// bit. Version 0.3.0 takes that for an invalid length, and drops the copy.
-const DATABASE_SHIFT: u32 = 32;
-/// Marks the copy for one database if the message was also relayed globally.
-const ALSO_GLOBAL: u64 = 1 << 31;
+/// Stands for this node among the random ids of senders.
+const LOCAL: u64 = 0;
 
 /// The databases in which a client has permission for a channel. A message reaches the subscribers that share one with the publisher.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Audience {
     /// The first database, whichever one the client has selected.
     pub(crate) is_global: bool,
@@ -52,157 +55,153 @@ pub(crate) struct Topic {
     pub(crate) name: Bytes,
 }
 
-#[derive(Clone)]
-pub(crate) struct Listener {
-    pub(crate) audience: Audience,
-    pub(crate) inbox: mpsc::Sender<Message>,
-    /// Cancelled when it has missed a message.
-    pub(crate) overrun: CancellationToken,
+/// A message on its way to this node's subscribers.
+pub(crate) struct Delivery {
+    message: Message,
+    /// Whether global subscribers get another copy.
+    skips_global: bool,
+    /// The writes that must be visible first.
+    after: VersionVector,
 }
 
-/// Listeners by their clients' ids.
-#[derive(Default)]
-pub(crate) struct Channels(Mutex<BTreeMap<Topic, HashMap<usize, Listener>>>);
+pub(crate) struct Listener {
+    pub(crate) audience: Audience,
+    pub(crate) inbox: Arc<Inbox>,
+}
+
+/// Locks are taken in the order of the fields.
+pub(crate) struct Channels {
+    holding: Mutex<Holding>,
+    /// By their clients' ids.
+    listeners: Mutex<BTreeMap<Topic, BTreeMap<usize, Listener>>>,
+    census: Mutex<Census>,
+    pub(crate) has_held: Notify,
+    /// Keeps two large messages from claiming the same free capacity.
+    large_turn: Semaphore,
+}
+
+impl Message {
+    fn bytes(&self) -> usize {
+        size_of::<Delivery>() + self.channel.len() + self.payload.len()
+    }
+}
 
 impl Channels {
-    pub(crate) fn add(&self, topic: Topic, id: usize, listener: Listener) {
-        locked(&self.0)
-            .entry(topic)
-            .or_default()
-            .insert(id, listener);
+    pub(crate) fn new() -> Channels {
+        Channels {
+            holding: Mutex::default(),
+            listeners: Mutex::default(),
+            census: Mutex::default(),
+            has_held: Notify::new(),
+            large_turn: Semaphore::new(1),
+        }
+    }
+
+    pub(crate) fn census(&self) -> MutexGuard<'_, Census> {
+        locked(&self.census)
+    }
+
+    pub(crate) fn has_listeners(&self) -> bool {
+        !locked(&self.listeners).is_empty()
+    }
+
+    pub(crate) fn add(&self, topic: &Topic, id: usize, listener: Listener) {
+        let (mut all, mut census) = (locked(&self.listeners), self.census());
+        census.change(topic, listener.audience, 1);
+        if let Some(replaced) = all.entry(topic.clone()).or_default().insert(id, listener) {
+            census.change(topic, replaced.audience, -1);
+        }
     }
 
     pub(crate) fn remove(&self, topic: &Topic, id: usize) {
-        let mut all = locked(&self.0);
-        if all
-            .get_mut(topic)
-            .is_some_and(|listeners| listeners.remove(&id).is_some() && listeners.is_empty())
+        let mut all = locked(&self.listeners);
+        if let Some(listeners) = all.get_mut(topic)
+            && let Some(removed) = listeners.remove(&id)
         {
-            all.remove(topic);
+            self.census().change(topic, removed.audience, -1);
+            if listeners.is_empty() {
+                all.remove(topic);
+            }
         }
     }
 
-    pub(crate) fn names(&self, is_pattern: bool, audience: Audience) -> Vec<Bytes> {
-        locked(&self.0)
-            .iter()
-            .filter(|(topic, listeners)| {
-                topic.is_pattern == is_pattern
-                    && listeners.values().any(|one| one.audience.meets(audience))
-            })
-            .map(|(topic, _)| topic.name.clone())
-            .collect()
+    /// Sends a message to all nodes, each of which delivers it once it covers `after`.
+    pub(crate) async fn publish(&self, data: &Data, message: Message, after: VersionVector) {
+        let _turn = match message.payload.len() > wire::WHOLE_BYTES_MAX {
+            true => self.large_turn.acquire().await.ok(),
+            false => None,
+        };
+        data.wait_for_ephemeral_capacity().await;
+        data.announce_all(wire::encode(&message, &after));
+        self.submit(
+            data,
+            LOCAL,
+            Delivery {
+                message,
+                skips_global: false,
+                after,
+            },
+        );
     }
 
-    /// Those that name the channel itself.
-    pub(crate) fn subscribers(&self, channel: &Bytes, audience: Audience) -> usize {
-        locked(&self.0)
-            .get(&Topic {
-                is_pattern: false,
-                name: channel.clone(),
-            })
-            .map_or(0, |listeners| {
-                listeners
-                    .values()
-                    .filter(|one| one.audience.meets(audience))
-                    .count()
-            })
-    }
-
-    /// Answers with how many get it on this node.
-    pub(crate) fn publish(&self, data: &Data, message: &Message) -> usize {
-        let Audience {
-            is_global,
-            database,
-        } = message.audience;
-        let flag = if is_global { ALSO_GLOBAL } else { 0 };
-        let of_database = database.map(|number| ((number as u64) << DATABASE_SHIFT) | flag);
-        for route in is_global.then_some(0).into_iter().chain(of_database) {
-            let header = (route | message.channel.len() as u64).to_be_bytes();
-            data.announce(
-                CARRIER,
-                [&header[..], &message.channel, &message.payload]
-                    .concat()
-                    .into(),
-            );
+    /// Delivers a message now or later, in the order of its sending node.
+    pub(crate) fn submit(&self, data: &Data, sender: u64, delivery: Delivery) {
+        let mut holding = locked(&self.holding);
+        if !holding.has(sender) && data.applied().covers_all(&delivery.after) {
+            self.deliver(data, &delivery.message, delivery.skips_global);
+        } else if matching(&locked(&self.listeners), &delivery.message.channel)
+            .next()
+            .is_some()
+        {
+            data.metrics()
+                .ephemeral("dropped", holding.hold(sender, delivery, data.memory()));
+            self.has_held.notify_one();
         }
-        self.deliver(message, false)
     }
 
-    /// Delivers what is published on other nodes.
-    pub(crate) async fn relay(&self, data: &Data) {
-        loop {
-            let mut carried = data.listen(CARRIER);
-            while let Some(mut payload) = carried.next().await {
-                let Ok(header) = payload.try_get_u64() else {
-                    continue;
-                };
-                let length = usize::try_from(header % ALSO_GLOBAL).unwrap_or(usize::MAX);
-                let number = usize::try_from(header >> DATABASE_SHIFT).unwrap_or(usize::MAX);
-                if length <= payload.len() {
-                    let message = Message {
-                        audience: Audience {
-                            is_global: number == 0,
-                            database: (number > 0).then_some(number),
-                        },
-                        channel: payload.split_to(length),
-                        payload,
-                        pattern: None,
-                    };
-                    self.deliver(&message, header & ALSO_GLOBAL != 0);
+    /// Delivers the messages whose writes have arrived. Returns whether others remain.
+    pub(crate) fn release(&self, data: &Data) -> bool {
+        let mut holding = locked(&self.holding);
+        let dropped = holding.release(&data.applied(), Instant::now(), |one| {
+            self.deliver(data, &one.message, one.skips_global)
+        });
+        data.metrics().ephemeral("dropped", dropped);
+        !holding.is_empty()
+    }
+
+    pub(crate) fn deliver(&self, data: &Data, message: &Message, skips_global: bool) {
+        let (all, mut dropped) = (locked(&self.listeners), 0);
+        for (topic, listeners) in matching(&all, &message.channel) {
+            for Listener { audience, inbox } in listeners.values() {
+                if audience.meets(message.audience) && !(skips_global && audience.is_global) {
+                    let pattern = topic.is_pattern.then(|| topic.name.clone());
+                    dropped += inbox.push(Message {
+                        pattern,
+                        ..message.clone()
+                    });
                 }
             }
         }
+        data.metrics().ephemeral("dropped", dropped);
     }
+}
 
-    fn deliver(&self, message: &Message, skips_global: bool) -> usize {
-        self.for_listeners(message, |topic, listener| {
-            if skips_global && listener.audience.is_global {
-                return;
-            }
-            let pattern = topic.is_pattern.then(|| topic.name.clone());
-            if listener
-                .inbox
-                .try_send(Message {
-                    pattern,
-                    ..message.clone()
-                })
-                .is_err()
-            {
-                listener.overrun.cancel();
-            }
-        })
-    }
-
-    /// Answers with how many there are.
-    pub(crate) fn for_listeners(
-        &self,
-        message: &Message,
-        visit: impl Fn(&Topic, &Listener),
-    ) -> usize {
-        let channel = &message.channel;
-        let (all, mut count) = (locked(&self.0), 0);
-        let named = all.get_key_value(&Topic {
-            is_pattern: false,
-            name: channel.clone(),
-        });
-        let patterns = all.range(
-            Topic {
-                is_pattern: true,
-                name: Bytes::new(),
-            }..,
-        );
-        for (topic, listeners) in named
-            .into_iter()
-            .chain(patterns.filter(|(topic, _)| glob::matches(&topic.name, channel)))
-        {
-            for listener in listeners
-                .values()
-                .filter(|one| one.audience.meets(message.audience))
-            {
-                visit(topic, listener);
-                count += 1;
-            }
-        }
-        count
-    }
+/// The topics that get the messages of a channel.
+fn matching<'a, T>(
+    all: &'a BTreeMap<Topic, T>,
+    channel: &'a Bytes,
+) -> impl Iterator<Item = (&'a Topic, &'a T)> {
+    let named = all.get_key_value(&Topic {
+        is_pattern: false,
+        name: channel.clone(),
+    });
+    let patterns = all.range(
+        Topic {
+            is_pattern: true,
+            name: Bytes::new(),
+        }..,
+    );
+    named
+        .into_iter()
+        .chain(patterns.filter(move |(topic, _)| glob::matches(&topic.name, channel)))
 }

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use tokio::time::Instant;
 
 use atoll_api::http::Reason;
-use atoll_core::Dot;
+use atoll_core::VersionVector;
 use atoll_core::types::mixed::{Call, Protocol, Reply, Scope, names, numbers};
 use atoll_node_access::{Arrival, Caller, Deed, Guest, Shown};
 use atoll_node_data::{Data, DataError};
@@ -25,7 +25,8 @@ pub(crate) struct Client {
     pub(crate) protocol: Protocol,
     /// After `READONLY`: what this node has, without asking the leader.
     pub(crate) reads_any: bool,
-    pub(crate) last_write: Option<Dot>,
+    /// The connection's writes, and what they have read.
+    pub(crate) session: VersionVector,
     pub(crate) database: usize,
     names: Names,
     arrival: Arrival,
@@ -74,7 +75,7 @@ impl Client {
             id,
             protocol: Protocol::Resp2,
             reads_any: false,
-            last_write: None,
+            session: VersionVector::new(),
             database: 0,
             names: Names::default(),
             arrival,
@@ -83,12 +84,14 @@ impl Client {
     }
 
     pub(crate) fn reset(&mut self) -> Reply {
+        let session = std::mem::take(&mut self.session);
         *self = Client::arrived(
             Arc::clone(&self.redis),
             self.id,
             self.arrival.clone(),
             self.lacks_certificate,
         );
+        self.session = session;
         Reply::Status("RESET".into())
     }
 
@@ -176,7 +179,11 @@ impl Client {
                 "ok"
             }
         });
-        self.data.metrics().redis(command, result, began.elapsed());
+        let took = began.elapsed();
+        self.data.metrics().redis(command, result, took);
+        self.redis
+            .statistics
+            .record(command, took, reply.unwrap_or_default());
         let status = match reply
             .filter(|_| result == "error")
             .and_then(|reply| reply.split(|byte| *byte == b' ').next())

@@ -20,7 +20,7 @@ use crate::refusals::{self, Answer, Refused};
 use crate::socket::Socket;
 use crate::subscribing::Subscriptions;
 use crate::transaction::Transaction;
-use crate::{Redis, about, telemetry};
+use crate::{Redis, about, info, telemetry};
 
 /// Of a pipeline, so many commands are one entry; and so many bytes, which the last one may go beyond.
 const GROUP_MAX: usize = 256;
@@ -48,8 +48,8 @@ impl Connection {
         );
         let mut connection = Connection {
             share: Share::new(redis.data.memory()),
-            client: Client::new(redis, id, &guest),
-            socket: Socket::new(guest.stream),
+            client: Client::new(Arc::clone(&redis), id, &guest),
+            socket: Socket::new(guest.stream, Arc::clone(&redis.statistics.traffic)),
             transaction: Transaction::default(),
             subscriptions: None,
             parser: Parser::default(),
@@ -84,7 +84,7 @@ impl Connection {
                 biased;
                 _ = &mut ended => return Ok(()),
                 exchanged = self.socket.exchange() => exchanged?,
-                message = Subscriptions::next(&mut self.subscriptions) => self.deliver(message)?,
+                () = Subscriptions::changed(self.subscriptions.as_deref()) => self.deliver()?,
                 () = &mut detached, if is_subscribed => return Ok(()),
             }
         }
@@ -111,7 +111,7 @@ impl Connection {
     }
 
     /// Reserves what the connection holds, and `more_bytes`.
-    fn reserve(&mut self, more_bytes: usize) -> Result<(), MemoryError> {
+    pub(crate) fn reserve(&mut self, more_bytes: usize) -> Result<(), MemoryError> {
         let subscribed = self.subscriptions.as_ref().map_or(0, |all| all.bytes);
         let unanswered =
             self.socket.input.len() + self.parser.bytes + self.group_bytes + self.transaction.bytes;
@@ -256,7 +256,10 @@ impl Connection {
             ("watch", _) => self.transaction.watch(&self.client, call).await?,
             _ if self.transaction.is_open() => self.transaction.queue(&self.client, call).await?,
             (name, _) if name.ends_with("subscribe") => {
-                return self.subscribe(&call).map(|()| Bytes::new());
+                self.subscribe(&call)?;
+                // The region's other nodes count the subscription before the client hears of it.
+                self.client.data.flush_ephemeral().await;
+                return Ok(Bytes::new());
             }
             ("flushdb" | "flushall", _) => self.client.flush(&call).await?,
             ("xread", _) => return self.read_streams(call).await,
@@ -291,11 +294,20 @@ impl Connection {
             ("publish", _) => {
                 // Subscribers go first: they empty their inboxes, and end what they have asked to end.
                 tokio::task::yield_now().await;
-                Ok(self.client.publish(&self.client.message(call)?).into())
+                self.client.publish_call(call).await
             }
             ("pubsub", _) => self.client.about_channels(call),
             ("script", _) => self.client.keep_scripts(call).await,
-            ("info", sections) => about::info(&self.client, sections).await,
+            ("info", sections) => Ok(info::info(&self.client, sections).await),
+            ("config", [verb, pairs @ ..])
+                if verb.eq_ignore_ascii_case(b"set")
+                    && !pairs.is_empty()
+                    && pairs.len().is_multiple_of(2) =>
+            {
+                about::set_settings(&self.client, pairs)?;
+                self.client.data.flush_ephemeral().await;
+                Ok(Reply::OK)
+            }
             _ => about::answer(&self.client.redis, call),
         }
     }

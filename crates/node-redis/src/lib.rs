@@ -8,7 +8,11 @@
 //! | [`sharing`] | makes one entry of the writes of several clients |
 //! | [`scripts`] | keeps scripts, and commits what [`lua`] makes of them |
 //! | [`subscribing`] | a client's part in [`channels`] |
-//! | [`client`], [`about`] | who asks, and what the node says of itself |
+//! | [`client`], [`about`], [`info`], [`statistics`] | who asks, and what the node says of itself |
+//! | [`session`] | session guarantees and `WAIT` |
+//! | [`requeue`] | puts back what was [`popped`] for a client that cannot receive it |
+//! | [`notifications`] | keyspace notifications |
+//! | [`gossip`] | exchanges ephemeral messages with other nodes |
 //! | [`refusals`] | every error in Redis' words |
 //! | [`telemetry`] | error codes for metrics and spans |
 
@@ -17,16 +21,23 @@ mod blocking;
 mod channels;
 mod client;
 mod connection;
+mod gossip;
+mod info;
 mod lines;
 mod lua;
 mod memory;
+mod notifications;
 mod parser;
 mod pipeline;
+mod popped;
 mod pops;
 mod refusals;
+mod requeue;
 mod scripts;
+mod session;
 mod sharing;
 mod socket;
+mod statistics;
 mod subscribing;
 mod telemetry;
 mod transaction;
@@ -36,7 +47,7 @@ use std::time::Duration;
 
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::Semaphore;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -48,6 +59,7 @@ use atoll_node_host::surroundings::Listener;
 
 use self::connection::Connection;
 pub use self::lua::PROGRAM;
+pub use self::notifications::setting::KeyspaceEvents;
 
 const HANDSHAKE_WITHIN: Duration = Duration::from_secs(10);
 /// How long commands under way may take once the node is about to stop.
@@ -71,6 +83,11 @@ pub struct Redis {
     channels: channels::Channels,
     scripts: scripts::Scripts,
     settings: about::Settings,
+    notifications: notifications::setting::Setting,
+    requeue: requeue::Requeue,
+    statistics: statistics::Statistics,
+    started: Instant,
+    port: u16,
 }
 
 impl Redis {
@@ -78,6 +95,7 @@ impl Redis {
     pub fn new(
         data: &Data,
         config: &RedisConfig,
+        events: KeyspaceEvents,
         door: Door,
         stopping: CancellationToken,
     ) -> Arc<Redis> {
@@ -90,9 +108,14 @@ impl Redis {
             blocked: TaskTracker::new(),
             sharing: sharing::Sharing::default(),
             pops: pops::Pops::default(),
-            channels: channels::Channels::default(),
+            channels: channels::Channels::new(),
             scripts: scripts::Scripts::new(data.memory()),
             settings: about::Settings::default(),
+            notifications: notifications::setting::Setting::new(events),
+            requeue: requeue::Requeue::default(),
+            statistics: statistics::Statistics::new(),
+            started: Instant::now(),
+            port: config.listen.port(),
         });
         data.set_script_runner(Arc::<Redis>::downgrade(&redis));
         let connections = redis.connections.clone();
@@ -113,7 +136,8 @@ impl Redis {
             let serving = async {
                 tokio::join!(
                     self.accept(listener, &places, &killed),
-                    self.channels.relay(&self.data)
+                    gossip::run(&self),
+                    notifications::expired::watch(&self)
                 )
             };
             self.stopping.run_until_cancelled(serving).await;
@@ -135,11 +159,13 @@ impl Redis {
                 continue;
             };
             let Ok(place) = Arc::clone(places).try_acquire_owned() else {
+                self.statistics.rejected.add(1);
                 if self.door.is_plain() {
                     let _ = timeout(ACCEPT_PAUSE, stream.write_all(TOO_MANY)).await;
                 }
                 continue;
             };
+            self.statistics.accepted.add(1);
             let redis = Arc::clone(self);
             self.connections
                 .spawn(killed.child_token().run_until_cancelled_owned(async move {

@@ -2,6 +2,7 @@
 
 use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::time::Instant;
@@ -9,10 +10,14 @@ use tokio::time::Instant;
 use atoll_api::http::Reason;
 use atoll_core::types::mixed::{Batch, Call, Effect, Reply, Scope};
 use atoll_node_data::DataError;
+use atoll_node_data::scripts::{Output, ScriptStep, Written};
+use atoll_node_host::memory::Pool;
 
 use crate::client::Client;
 use crate::connection::Connection;
+use crate::notifications::commands;
 use crate::refusals::{self, Answer, Refused};
+use crate::{popped, session};
 
 /// The replies to commands in a row. None if nothing was written, and each is to be tried alone.
 pub(crate) type Row = Answer<Vec<Bytes>>;
@@ -29,6 +34,8 @@ impl Connection {
         let row = if is_script(&batch.calls[0]) {
             span.within(Box::pin(self.client.run_script_row(&batch)))
                 .await
+        } else if batch.calls.iter().all(popped::is_pop) {
+            span.within(Box::pin(self.pop(&batch))).await
         } else if span.context().is_none() && self.client.may_share(&batch.calls) {
             // A log entry carries one trace context, so a sampled write gets its own entry.
             Box::pin(self.client.run_shared(&batch)).await
@@ -40,7 +47,7 @@ impl Connection {
             let name = call.command.name;
             let answer = match row.as_mut().map(Iterator::next) {
                 Ok(Some(reply)) => Ok(reply),
-                Ok(None) => span.within(Box::pin(self.client.run_one(call))).await,
+                Ok(None) => span.within(Box::pin(self.run_alone(call))).await,
                 Err(refused) => Err(refused.clone()),
             };
             self.conclude(name, began, &mut span, answer).await?;
@@ -87,14 +94,58 @@ impl Client {
             let replies = self.data.read_batch(batch).await;
             return replies.map_err(|error| self.data.qualify(error));
         }
-        let _memory = crate::memory::admit_write(self.data.memory(), batch).await?;
         let fed = self.redis.pops.fed_by(batch);
-        let written = Box::pin(self.data.write_batch(batch)).await?;
-        self.last_write = written.entry.map(|(dot, _)| dot).or(self.last_write);
+        let written = Box::pin(self.write(batch, None, None)).await?;
+        self.session.merge(&session::observed_by(&written));
         if !fed.is_empty() {
             Box::pin(self.redis.pops.served(&fed)).await;
         }
         Ok(written.output.into_replies())
+    }
+
+    /// Commits one entry after the session, and publishes its keyspace notifications.
+    pub(crate) async fn write(
+        &self,
+        batch: &Batch,
+        script: Option<ScriptStep>,
+        timeout: Option<Duration>,
+    ) -> Result<Written, DataError> {
+        let enabled = self.redis.notifications.enabled();
+        let probed = enabled
+            .publishes(commands::CLASSES)
+            .then(|| commands::with_probes(batch));
+        let sent = probed.as_ref().unwrap_or(batch);
+        // The arguments of scripts hold memory of `Pool::Requests`, so waiting for that pool could deadlock.
+        let pool = if script.is_some() {
+            Pool::Scripts
+        } else {
+            Pool::Requests
+        };
+        let _memory = crate::memory::admit_write_from(pool, self.data.memory(), sent).await?;
+        let mut written =
+            Box::pin(
+                self.data
+                    .write_batch(sent, script, self.remote_session(), timeout),
+            )
+            .await?;
+        if probed.is_some() {
+            let (replies, events) =
+                commands::split(batch, std::mem::take(&mut written.output).into_replies());
+            written.output = Output::Redis(replies);
+            let database = self
+                .redis
+                .databases
+                .iter()
+                .position(|one| one.database == batch.scope.database);
+            for event in events {
+                let is_mapped = batch.scope.prefix_of(&event.key).is_some();
+                for message in event.messages(enabled, database.filter(|_| !is_mapped).unwrap_or(0))
+                {
+                    self.publish(message, session::observed_by(&written)).await;
+                }
+            }
+        }
+        Ok(written)
     }
 
     pub(crate) async fn run_row(&mut self, batch: &Batch) -> Row {
@@ -122,10 +173,11 @@ impl Client {
     }
 
     pub(crate) async fn catch_up(&self) -> Result<(), DataError> {
-        match (self.reads_any && !self.data.is_replaying()) || self.data.is_alone() {
-            true => Ok(()),
-            false => Box::pin(self.data.catch_up()).await,
+        let is_current = (self.reads_any && !self.data.is_replaying()) || self.data.is_alone();
+        if !is_current {
+            Box::pin(self.data.catch_up()).await?;
         }
+        self.reach(&self.session).await
     }
 
     /// What a command that only reads answers on this node.
@@ -149,6 +201,7 @@ impl Client {
             _ => vec![Arc::clone(self.scope())],
         };
         self.data.catch_up().await?;
+        self.reach(&self.session).await?;
         for scope in &scopes {
             self.data
                 .check_call(scope, &refusals::call(vec!["flushdb".into()])?)?;

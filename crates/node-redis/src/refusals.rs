@@ -11,6 +11,8 @@ use atoll_node_data::{DataError, WriteError};
 pub(crate) const NEEDS_TLS: &str =
     "-ERR this port requires TLS; use rediss:// instead of redis://, or run redis-cli --tls\r\n";
 pub(crate) const SYNTAX: &str = "ERR syntax error";
+const SESSION_LAGS: &str =
+    "TRYAGAIN this connection's writes have not replicated to this region yet";
 
 /// Commands of Redis that are not served, and the way out.
 const LEFT_OUT: [(&str, &str); 11] = [
@@ -108,12 +110,17 @@ impl From<DataError> for Refused {
             Reason::Unauthorized => "NOAUTH Authentication required.",
             Reason::Forbidden => "NOPERM",
             Reason::WrongState => "READONLY",
-            Reason::NoLeader
+            // Clients of a standalone server retry `LOADING`. Many know `TRYAGAIN` only from Redis Cluster.
+            Reason::Overloaded
+            | Reason::HomeAway
+            | Reason::NotInForce
+            | Reason::NoLeader
             | Reason::Joining
             | Reason::Draining
             | Reason::RolledBack
             | Reason::IndexBuilding => "LOADING",
-            Reason::Overloaded | Reason::HomeAway | Reason::NotInForce => "TRYAGAIN",
+            // After `LOADING`, a client would reconnect silently, and lose its session.
+            Reason::SessionNotReached => return SESSION_LAGS.into(),
             Reason::SeveralHomes => "CROSSSLOT",
             Reason::DiskFull => "OOM",
             Reason::ClockSkew => "MISCONF",

@@ -92,18 +92,16 @@ impl Client {
             errors.push((position, reply));
             *call = refusals::call(vec!["time".into()])?;
         }
+        self.reach(&self.remote_session()).await?;
         let admitted = crate::memory::admit_write(self.data.memory(), &batch).await;
         let _memory = admitted.map_err(DataError::from)?;
         let fed = self.redis.pops.fed_by(&batch);
         let finished = Box::pin(forwarded::run(Request::new(self.clone(), batch))).await?;
         let mut finished = finished.ok_or(Refused::Close)?;
-        self.last_write = finished
-            .written
-            .entry
-            .map(|(dot, _)| dot)
-            .or(self.last_write);
-        for (_, message) in &finished.messages {
-            self.publish(message);
+        let observed = crate::session::observed_by(&finished.written);
+        self.session.merge(&observed);
+        for (_, message) in std::mem::take(&mut finished.messages) {
+            self.publish(message, observed.clone()).await;
         }
         if finished.written.entry.is_some() && !fed.is_empty() {
             Box::pin(self.redis.pops.served(&fed)).await;

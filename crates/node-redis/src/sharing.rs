@@ -8,7 +8,7 @@ use bytes::Bytes;
 use tokio::sync::oneshot;
 
 use atoll_core::types::mixed::{Batch, Call, Protocol};
-use atoll_core::{CollectionName, Dot};
+use atoll_core::{CollectionName, VersionVector};
 
 use crate::client::Client;
 use crate::pipeline::Row;
@@ -40,7 +40,7 @@ struct Guest {
 
 struct Part {
     row: Row,
-    entry: Option<Dot>,
+    session: VersionVector,
 }
 
 enum Role {
@@ -71,12 +71,13 @@ impl Sharing {
 }
 
 impl Client {
-    /// Where a home decides, each would wait for the others' homes.
+    /// Where a home decides, each would wait for the others' homes. The same holds for a lagging session.
     pub(crate) fn may_share(&self, calls: &[Call]) -> bool {
         let bytes = calls.iter().map(|call| memory::bytes_of(&call.arguments));
         calls.len() <= CALLS_MAX
             && calls.iter().any(Call::writes)
             && bytes.sum::<usize>() <= BYTES_MAX
+            && self.data.applied().covers_all(&self.remote_session())
             && !calls
                 .iter()
                 .any(|call| self.data.has_homes_for(self.scope(), call))
@@ -94,7 +95,7 @@ impl Client {
             Role::Host => self.host(&alike, batch.clone()).await,
             Role::Guest(answered) => answered.await.map_err(|_| Refused::Close)?,
         };
-        self.last_write = part.entry.or(self.last_write);
+        self.session.merge(&part.session);
         part.row
     }
 
@@ -109,16 +110,19 @@ impl Client {
             places.push((batch.calls.len(), answer));
             batch.calls.extend(calls);
         }
-        let earlier = self.last_write.take();
+        let earlier = std::mem::take(&mut self.session);
         let mut all = self.run_row(&batch).await;
-        let entry = std::mem::replace(&mut self.last_write, earlier);
+        let session = std::mem::replace(&mut self.session, earlier);
         for (first, answer) in places.into_iter().rev() {
             let row = match &mut all {
                 Ok(replies) => Ok(replies.split_off(first.min(replies.len()))),
                 Err(refused) => Err(refused.clone()),
             };
-            let _ = answer.send(Part { row, entry });
+            let _ = answer.send(Part {
+                row,
+                session: session.clone(),
+            });
         }
-        Part { row: all, entry }
+        Part { row: all, session }
     }
 }

@@ -3,6 +3,7 @@
 use std::future::poll_fn;
 use std::io;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -10,6 +11,8 @@ use bytes::BytesMut;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 use tokio::time::timeout;
 use tokio_util::io::{poll_read_buf, poll_write_buf};
+
+use crate::statistics::{Counter, Traffic};
 
 /// A buffer that has grown beyond this is given back once it is empty.
 const KEPT_BYTES: usize = 8 << 10;
@@ -26,14 +29,16 @@ impl<T: AsyncRead + AsyncWrite + Unpin + Send> Stream for T {}
 
 pub(crate) struct Socket {
     stream: Box<dyn Stream>,
+    traffic: Arc<Traffic>,
     pub(crate) input: BytesMut,
     pub(crate) output: BytesMut,
 }
 
 impl Socket {
-    pub(crate) fn new(stream: impl Stream + 'static) -> Socket {
+    pub(crate) fn new(stream: impl Stream + 'static, traffic: Arc<Traffic>) -> Socket {
         Socket {
             stream: Box::new(stream),
+            traffic,
             input: BytesMut::new(),
             output: BytesMut::new(),
         }
@@ -52,7 +57,8 @@ impl Socket {
             if self.poll_send(context)?.is_ready() && is_long {
                 return Poll::Ready(Ok(()));
             }
-            poll_read_buf(Pin::new(&mut self.stream), context, &mut self.input).map(some_bytes)
+            poll_read_buf(Pin::new(&mut self.stream), context, &mut self.input)
+                .map(|read| some_bytes(&self.traffic.input_bytes, read))
         })
         .await
     }
@@ -60,7 +66,10 @@ impl Socket {
     /// Waits until no more than so many bytes are left to send.
     async fn send_down_to(&mut self, left: usize) -> io::Result<()> {
         while self.output.len() > left {
-            some_bytes(timeout(STALLED_AFTER, self.stream.write_buf(&mut self.output)).await?)?;
+            some_bytes(
+                &self.traffic.output_bytes,
+                timeout(STALLED_AFTER, self.stream.write_buf(&mut self.output)).await?,
+            )?;
         }
         Ok(())
     }
@@ -83,19 +92,24 @@ impl Socket {
 
     fn poll_send(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         while !self.output.is_empty() {
-            some_bytes(ready!(poll_write_buf(
-                Pin::new(&mut self.stream),
-                context,
-                &mut self.output
-            )))?;
+            some_bytes(
+                &self.traffic.output_bytes,
+                ready!(poll_write_buf(
+                    Pin::new(&mut self.stream),
+                    context,
+                    &mut self.output
+                )),
+            )?;
         }
         shrink(&mut self.output);
         Pin::new(&mut self.stream).poll_flush(context)
     }
 }
 
-fn some_bytes(passed: io::Result<usize>) -> io::Result<()> {
-    (passed? > 0)
+fn some_bytes(counter: &Counter, passed: io::Result<usize>) -> io::Result<()> {
+    let bytes = passed?;
+    counter.add(bytes as u64);
+    (bytes > 0)
         .then_some(())
         .ok_or_else(|| io::ErrorKind::UnexpectedEof.into())
 }

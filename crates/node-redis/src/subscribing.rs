@@ -3,22 +3,18 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tokio::sync::mpsc;
-use tokio_util::sync::CancellationToken;
-
 use atoll_core::permission::Verb;
 use atoll_core::types::mixed::{Call, Protocol, Reply, Scope, glob, names};
+use atoll_core::{Dot, VersionVector};
 
 use crate::Redis;
-use crate::channels::{Audience, Listener, Message, Topic};
+use crate::channels::{Audience, Inbox, Listener, Message, Topic};
 use crate::client::Client;
 use crate::connection::Connection;
 use crate::refusals::{self, Answer, lower};
 
-const INBOX_MAX: usize = 2048;
 const NAME_BYTES_MAX: usize = 1024;
-/// With its channel, it fits into one batch of ephemeral messages.
-const PAYLOAD_BYTES_MAX: usize = 60 << 10;
+const PAYLOAD_BYTES_MAX: usize = 8 << 20;
 /// What a subscription takes beside its name.
 const TOPIC_BYTES: usize = 256;
 
@@ -26,36 +22,31 @@ pub(crate) struct Subscriptions {
     redis: Arc<Redis>,
     id: usize,
     topics: BTreeSet<Topic>,
-    sender: mpsc::Sender<Message>,
-    overrun: CancellationToken,
-    inbox: mpsc::Receiver<Message>,
+    inbox: Arc<Inbox>,
     pub(crate) bytes: usize,
 }
 
 impl Subscriptions {
     fn new(client: &Client) -> Box<Subscriptions> {
-        let (sender, inbox) = mpsc::channel(INBOX_MAX);
         Box::new(Subscriptions {
             redis: Arc::clone(&client.redis),
             id: client.id,
             topics: BTreeSet::new(),
-            sender,
-            overrun: CancellationToken::new(),
-            inbox,
+            inbox: Arc::new(Inbox::new(client.data.memory())),
             bytes: 0,
         })
     }
 
-    /// `None` when one was missed.
-    pub(crate) async fn next(own: &mut Option<Box<Subscriptions>>) -> Option<Message> {
+    /// Waits until there may be something to deliver.
+    pub(crate) async fn changed(own: Option<&Subscriptions>) {
         match own {
-            Some(own) => own.overrun.run_until_cancelled(own.inbox.recv()).await?,
+            Some(own) => own.inbox.changed().await,
             None => std::future::pending().await,
         }
     }
 
     /// Subscribes, or unsubscribes if there is no audience. Returns the number of subscriptions.
-    fn change(&mut self, topic: Topic, audience: Option<Audience>) -> usize {
+    fn change(&mut self, topic: &Topic, audience: Option<Audience>) -> usize {
         let bytes = TOPIC_BYTES + topic.name.len();
         if let Some(audience) = audience {
             if self.topics.insert(topic.clone()) {
@@ -63,12 +54,11 @@ impl Subscriptions {
             }
             let listener = Listener {
                 audience,
-                inbox: self.sender.clone(),
-                overrun: self.overrun.clone(),
+                inbox: Arc::clone(&self.inbox),
             };
             self.redis.channels.add(topic, self.id, listener);
-        } else if self.topics.remove(&topic) {
-            self.redis.channels.remove(&topic, self.id);
+        } else if self.topics.remove(topic) {
+            self.redis.channels.remove(topic, self.id);
             self.bytes -= bytes;
         }
         self.topics.len()
@@ -80,6 +70,10 @@ impl Drop for Subscriptions {
         self.topics
             .iter()
             .for_each(|topic| self.redis.channels.remove(topic, self.id));
+        self.redis
+            .channels
+            .census()
+            .report_changes(&self.redis.data);
     }
 }
 
@@ -127,31 +121,49 @@ impl Connection {
         replies.extend(names.into_iter().enumerate().map(|(index, name)| {
             told(
                 name.clone().into(),
-                own.change(Topic { is_pattern, name }, audiences.get(index).copied()),
+                own.change(&Topic { is_pattern, name }, audiences.get(index).copied()),
             )
         }));
-        if !listens && let Ok(earlier) = own.inbox.try_recv() {
-            self.deliver(Some(earlier))?;
+        self.client
+            .redis
+            .channels
+            .census()
+            .report_changes(&self.client.data);
+        if !listens {
+            self.deliver()?;
         }
         replies.iter().for_each(|reply| self.say(reply));
         Ok(())
     }
 
-    /// This message, and those that wait. A subscriber that has missed one, does not read, or has lost its right is cut off.
-    pub(crate) fn deliver(&mut self, mut next: Option<Message>) -> Answer<()> {
-        while let Some(Message {
-            audience,
-            channel,
-            payload,
-            pattern,
-        }) = next.filter(|_| !self.socket.is_full())
-        {
-            if !self
-                .client
-                .audience(Verb::Read, &channel, audience.database.unwrap_or(0))?
-                .meets(audience)
+    /// Empties the inbox. Disconnects a subscriber that has missed a message, does not read, or has lost its permission.
+    pub(crate) fn deliver(&mut self) -> Answer<()> {
+        let Some(mut messages) = self.subscriptions.as_ref().and_then(|own| own.inbox.take())
+        else {
+            return Err(self.cut_off());
+        };
+        while let Some(message) = messages.pop_front() {
+            if self.client.must_not_see(&message) {
+                continue;
+            }
+            let Message {
+                audience,
+                channel,
+                payload,
+                pattern,
+            } = message;
+            let permitted =
+                self.client
+                    .audience(Verb::Read, &channel, audience.database.unwrap_or(0))?;
+            if !permitted.meets(audience)
+                || self.socket.is_full()
+                || self.reserve(payload.len()).is_err()
             {
-                break;
+                self.client
+                    .data
+                    .metrics()
+                    .ephemeral("dropped", 1 + messages.len() as u64);
+                return Err(self.cut_off());
             }
             let kind = if pattern.is_some() {
                 "pmessage"
@@ -166,15 +178,8 @@ impl Connection {
                     .map(Reply::Bulk)
                     .collect(),
             ));
-            next = self
-                .subscriptions
-                .as_mut()
-                .and_then(|own| own.inbox.try_recv().ok());
-            if next.is_none() {
-                return Ok(());
-            }
         }
-        Err(self.cut_off())
+        Ok(())
     }
 }
 
@@ -212,7 +217,7 @@ impl Client {
         check_length(&channel)?;
         let audience = self.check_channels(Verb::Write, &channel)?;
         if payload.len() > PAYLOAD_BYTES_MAX {
-            return Err("ERR the message is too large: the limit is 60 KiB; store the data under a key, and publish the key".into());
+            return Err("ERR the message is too large: the limit is 8 MiB; store the data under a key, and publish the key".into());
         }
         Ok(Message {
             audience,
@@ -222,8 +227,23 @@ impl Client {
         })
     }
 
-    pub(crate) fn publish(&self, message: &Message) -> usize {
-        self.redis.channels.publish(&self.data, message)
+    /// `PUBLISH`.
+    pub(crate) async fn publish_call(&self, call: &Call) -> Answer<Reply> {
+        let message = self.message(call)?;
+        // Otherwise a lagging session would hold up the messages of this node's other clients.
+        self.reach(&self.session).await?;
+        let count = self.redis.channels.census().receivers(&message);
+        self.publish(message, VersionVector::new()).await;
+        Ok(count.into())
+    }
+
+    /// The message follows `after`, the session, and this region's applied writes, which a pool may have sent on other connections.
+    pub(crate) async fn publish(&self, message: Message, mut after: VersionVector) {
+        let (applied, own) = (self.data.applied(), self.data.replica());
+        // The session can name entries that were lost with a removed region.
+        after.merge(&self.session.meet(&applied));
+        after.raise(Dot::new(own, applied.get(own)));
+        Box::pin(self.redis.channels.publish(&self.data, message, after)).await;
     }
 
     /// `PUBSUB`.
@@ -232,7 +252,7 @@ impl Client {
         call.arguments
             .iter()
             .try_for_each(|name| check_length(name))?;
-        let channels = &self.redis.channels;
+        let channels = self.redis.channels.census();
         Ok(match (&*lower(&call.arguments[0]), &call.arguments[1..]) {
             ("channels", pattern @ ([] | [_])) => Reply::array(
                 channels

@@ -1,4 +1,4 @@
-//! `GET /v1/advice`: counted from the ledger each time; nothing is stored.
+//! `GET /v1/advice`: counted from the ledger and the log each time; nothing is stored.
 
 use std::collections::BTreeMap;
 
@@ -44,6 +44,16 @@ pub(super) async fn get(http: V1, request: Request) -> Answer {
             .iter()
             .map(|(name, spec)| (name.to_string(), Tally::new(spec.clone()))),
     );
+    if asked.since.is_none() {
+        for (root, regions) in http.data().shared_queues().await? {
+            let name = root.collection.as_str();
+            if asked.collection.as_deref().is_none_or(|only| only == name)
+                && let Some(tally) = tallies.get_mut(name)
+            {
+                tally.add_queue(root.key.as_str(), regions.values().sum());
+            }
+        }
+    }
     for _ in 0..PAGES_MAX {
         let (page, _) = http
             .data()
@@ -70,7 +80,7 @@ pub(super) async fn get(http: V1, request: Request) -> Answer {
         tallies
             .into_values()
             .map(|tally| tally.advice(&store))
-            .filter(|one| one.conflicts > 0),
+            .filter(|one| one.conflicts > 0 || !one.remedies.is_empty()),
     );
     advice
         .collections

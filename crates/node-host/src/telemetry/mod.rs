@@ -11,7 +11,7 @@ mod instruments;
 mod machine;
 mod names;
 mod operations;
-mod process;
+pub mod process;
 mod readers;
 #[cfg(test)]
 mod tests;

@@ -13,9 +13,8 @@ pub(super) fn register(meter: &Meter) {
         .with_unit("s")
         .with_description("CPU time used by the process.")
         .with_callback(|observer| {
-            let stat = fs::read_to_string("/proc/self/stat").unwrap_or_default();
-            if let Some(seconds) = cpu_seconds(&stat) {
-                observer.observe(seconds, &[]);
+            if let Some([user, system]) = cpu_time() {
+                observer.observe(user + system, &[]);
             }
         })
         .build();
@@ -24,8 +23,7 @@ pub(super) fn register(meter: &Meter) {
         .with_unit("By")
         .with_description("Resident memory of the process.")
         .with_callback(|observer| {
-            let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-            if let Some(bytes) = resident_bytes(&status) {
+            if let Some(bytes) = memory_bytes() {
                 observer.observe(bytes, &[]);
             }
         })
@@ -42,11 +40,21 @@ pub(super) fn register(meter: &Meter) {
         .build();
 }
 
+/// User and system time in seconds.
+pub fn cpu_time() -> Option<[f64; 2]> {
+    cpu_seconds(&fs::read_to_string("/proc/self/stat").ok()?)
+}
+
+/// Resident memory.
+pub fn memory_bytes() -> Option<u64> {
+    resident_bytes(&fs::read_to_string("/proc/self/status").ok()?)
+}
+
 /// User and system time of `/proc/self/stat`. The program's name, in brackets, may hold anything.
-fn cpu_seconds(stat: &str) -> Option<f64> {
+fn cpu_seconds(stat: &str) -> Option<[f64; 2]> {
     let (_, fields) = stat.rsplit_once(')')?;
     let ticks = |place: usize| fields.split_whitespace().nth(place)?.parse::<f64>().ok();
-    Some((ticks(11)? + ticks(12)?) / TICKS_PER_SECOND)
+    Some([ticks(11)? / TICKS_PER_SECOND, ticks(12)? / TICKS_PER_SECOND])
 }
 
 /// `VmRSS` of `/proc/self/status`.
@@ -65,7 +73,7 @@ mod tests {
     #[test]
     fn what_linux_writes_is_read() {
         let stat = "7 (a) b) S 1 7 7 0 -1 4194560 99 0 0 0 250 50 0 0 20 0 4 0 1 2 3";
-        assert_eq!(cpu_seconds(stat), Some(3.0));
+        assert_eq!(cpu_seconds(stat), Some([2.5, 0.5]));
         assert_eq!(cpu_seconds(""), None);
         let status = "Name:\tatoll\nVmRSS:\t    2048 kB\nThreads:\t3\n";
         assert_eq!(resident_bytes(status), Some(2 << 20));

@@ -225,11 +225,7 @@ impl Attempt<'_> {
             "ping" | "echo" => Ok(about::answer(&self.client.redis, &call)?),
             "publish" => {
                 let message = self.client.message(&call)?;
-                let count = self
-                    .client
-                    .redis
-                    .channels
-                    .for_listeners(&message, |_, _| ());
+                let count = self.client.redis.channels.census().receivers(&message);
                 self.messages.push((position, message));
                 Ok(count.into())
             }

@@ -16,7 +16,6 @@ use atoll_core::state::SlotName;
 use atoll_core::types::mixed::{Batch, Call};
 use atoll_node_data::scripts::{DecidedKeys, FORWARDED_BYTES_MAX, ScriptStep, Written};
 use atoll_node_data::{DataError, WriteError};
-use atoll_node_host::memory::Pool;
 
 use super::attempt::{self, Attempted};
 use super::may_write;
@@ -148,14 +147,7 @@ impl Request {
 
     /// `None` if a key has changed.
     async fn commit(&self, writes: &Batch) -> Result<Option<Written>, DataError> {
-        // The scripts' arguments hold memory of `Pool::Requests`, so waiting for that pool could deadlock.
-        let _memory =
-            crate::memory::admit_write_from(Pool::Scripts, self.client.data.memory(), writes)
-                .await?;
-        let writing = self
-            .client
-            .data
-            .write_batch_as(writes, Some(ScriptStep::Commit));
+        let writing = self.client.write(writes, Some(ScriptStep::Commit), None);
         let mut written = Box::pin(writing).await?;
         let output = std::mem::take(&mut written.output);
         Ok((!output.replies().is_empty()).then_some(written))

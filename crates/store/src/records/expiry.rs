@@ -2,7 +2,7 @@
 //!
 //! The keys are a function of the root slots. The value is empty, or the last path that this region has removed of a large key.
 
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 
 use bytes::Bytes;
 
@@ -94,4 +94,34 @@ pub fn visit_between<B>(
         }
     }
     Ok(None)
+}
+
+/// The next keys that expire within `times_ms`, with their times. Empty at the end. `cursor` starts empty.
+///
+/// # Errors
+/// When the records cannot be read.
+pub fn page(
+    read: &dyn Read,
+    times_ms: &Range<u64>,
+    cursor: &mut Vec<u8>,
+) -> Result<Vec<(u64, SlotName)>, StoreError> {
+    let (vector, mut keys) = (super::applied::read(read)?.vector, Vec::new());
+    for (origin, _) in vector.iter() {
+        let [first, end] =
+            [times_ms.start, times_ms.end].map(|at| key(Expires { at, origin }, b""));
+        let from = first.max(cursor.clone());
+        if from >= end {
+            continue;
+        }
+        let part = Part::read(read, Family::Meta, &from, &end, SWEPT)?;
+        for (record, _) in &part.pairs {
+            let (expires, root) = decode_key(record)?;
+            keys.push((expires.at, super::slot_key::decode(root)?));
+        }
+        if !keys.is_empty() {
+            *cursor = part.next.map_or(end, Vec::from);
+            break;
+        }
+    }
+    Ok(keys)
 }

@@ -195,7 +195,7 @@ impl Batch {
     pub fn makes_room(&self) -> bool {
         self.calls
             .iter()
-            .all(|call| matches!(call.command.name, "del" | "unlink"))
+            .all(|call| matches!(call.command.name, "del" | "unlink" | "exists"))
     }
 
     /// The keys that the calls name, and the watched keys.

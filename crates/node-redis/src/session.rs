@@ -1,0 +1,75 @@
+//! Session guarantees of a connection, and `WAIT`.
+//!
+//! A home region or consensus can acknowledge a write before the write has replicated to this region.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use atoll_core::VersionVector;
+use atoll_core::types::mixed::{Call, Reply};
+use atoll_node_data::DataError;
+use atoll_node_data::scripts::Written;
+
+use crate::blocking::deadline;
+use crate::client::Client;
+use crate::connection::Connection;
+use crate::refusals::{self, Answer};
+
+/// How long a command waits for its session, and one request of `WAIT` for other regions.
+const TIMEOUT: Duration = Duration::from_secs(5);
+const RETRY_AFTER: Duration = Duration::from_millis(50);
+
+/// A region that covers this vector has a write, and everything that the write has read.
+pub(crate) fn observed_by(written: &Written) -> VersionVector {
+    match written.entry {
+        Some((dot, _)) => VersionVector::from_iter([(dot.replica, dot.seq)]),
+        None => written.session.clone(),
+    }
+}
+
+impl Client {
+    /// The part of the session that the region's leader may lack.
+    pub(crate) fn remote_session(&self) -> VersionVector {
+        let own = self.data.replica();
+        self.session
+            .iter()
+            .filter(|(origin, _)| *origin != own)
+            .collect()
+    }
+
+    /// Waits until this node covers a part of the session.
+    pub(crate) async fn reach(&self, vector: &VersionVector) -> Result<(), DataError> {
+        if vector.is_empty() {
+            return Ok(());
+        }
+        self.data.reach(vector, TIMEOUT).await
+    }
+}
+
+impl Connection {
+    /// Counts the other reachable regions that cover the session, or without one, all that this region has.
+    pub(crate) async fn wait(&mut self, call: &Call) -> Answer<Reply> {
+        let others = usize::try_from(refusals::integer(&call.arguments[0])?).unwrap_or(0);
+        let ms = u64::try_from(refusals::integer(&call.arguments[1])?)
+            .map_err(|_| "ERR timeout is negative")?;
+        let until = deadline((ms > 0).then(|| Duration::from_millis(ms)));
+        let (data, mut vector) = (self.client.data.clone(), self.client.session.clone());
+        if vector.is_empty() {
+            self.client.catch_up().await?;
+            vector.merge(&data.applied());
+        }
+        loop {
+            let asking =
+                data.regions_with(&vector, others + 1, until.min(Instant::now() + TIMEOUT));
+            let regions = self.while_connected(Box::pin(asking)).await??;
+            if regions > others || regions >= data.regions() || Instant::now() >= until {
+                return Ok(regions.saturating_sub(1).into());
+            }
+            self.while_connected(tokio::time::sleep_until(
+                until.min(Instant::now() + RETRY_AFTER),
+            ))
+            .await?;
+        }
+    }
+}
