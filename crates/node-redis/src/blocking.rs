@@ -1,4 +1,4 @@
-//! Commands that wait: pops for an element, `XREAD` for an entry, and `WAIT` for other regions.
+//! Commands that wait: pops for an element, and `XREAD` for an entry.
 
 use std::collections::BTreeSet;
 use std::pin::pin;
@@ -53,7 +53,7 @@ impl Connection {
         }
         let nothing = Reply::NilArray.encoded(self.client.protocol);
         loop {
-            let reply = self.run_alone(call.clone()).await?;
+            let reply = self.client.run_one(call.clone()).await?;
             if reply != nothing || Instant::now() >= until {
                 return Ok(reply);
             }
@@ -115,7 +115,7 @@ impl Connection {
             .flatten()
         {
             chance?;
-            let reply = self.client.run_one(call.clone()).await?;
+            let reply = self.run_alone(call.clone()).await?;
             if is_something(&reply) {
                 return Ok(reply);
             }

@@ -1,0 +1,93 @@
+// What a connection can rely on when another region decides its writes.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { connect, createServer } from "node:net";
+import { test } from "node:test";
+
+import { until } from "../../support/store.mjs";
+import { nodes } from "./servers.mjs";
+import { CLOSED } from "./wire.mjs";
+
+const AT_HOME = [{ name: "cache", type: "Mixed", writes: { at: "Home", home: { by: "Key", regions: ["eu"] } } }];
+
+/**
+ * Two regions with a home in eu. While `network.drops` is set, requests between regions arrive, but responses do not.
+ * @param {import("node:test").TestContext} t
+ */
+async function regions(t, settings = {}) {
+  const network = { drops: false, sockets: /** @type {import("node:net").Socket[]} */ ([]) };
+  const through = async (/** @type {string} */ server) => {
+    const proxy = createServer((near) => {
+      const far = connect(Number(new URL(server).port), "127.0.0.1");
+      network.sockets.push(near);
+      for (const [one, other] of [[near, far], [far, near]]) one.setNoDelay().on("error", () => {}).on("close", () => other.destroy());
+      near.pipe(far).on("data", (bytes) => network.drops || near.write(bytes));
+    });
+    await once(proxy.unref().listen(0, "127.0.0.1"), "listening");
+    return `http://127.0.0.1:${proxy.address().port}`;
+  };
+  const store = await nodes(["eu", "us"], { collections: AT_HOME, through, ...settings });
+  t.after(() => store.stop());
+  return { store, network, eu: await store.client("eu"), us: await store.client("us") };
+}
+
+test("a job returns to its queue if the worker disconnects during the pop", async (t) => {
+  const { store, eu, us } = await regions(t);
+  await eu("rpush jobs a b");
+  // The reply waits for the pop to replicate.
+  await store.link("eu", "us", "pause");
+  us("blpop jobs 0");
+  await until("the pop has committed", async () => (await eu("llen jobs")) === 1);
+  us.socket.destroy();
+  await store.link("eu", "us", "resume");
+  await until("the job is back", async () => String(await eu("lrange jobs 0 -1")) === "a,b");
+});
+
+test("a job returns to its queue if the home region's response is lost", async (t) => {
+  const { network, eu, us } = await regions(t);
+  await eu("rpush jobs a b c");
+  assert.equal(await us("lpop jobs"), "a");
+  network.drops = true;
+  const reply = us("blmove jobs active left right 0");
+  await until("the move has committed", async () => (await eu("llen active")) === 1);
+  for (const socket of network.sockets) socket.destroy();
+  network.drops = false;
+  assert.equal(await reply, CLOSED);
+  await until("the job is back", async () => (await eu("llen active")) === 0);
+  assert.deepEqual(await eu("lrange jobs 0 -1"), ["b", "c"]);
+});
+
+test("only the connection that has seen newer data waits for a lagging region", async (t) => {
+  const { store, eu, us } = await regions(t, { failoverAfter: "60s" });
+  await store.link("eu", "us", "pause");
+  await eu("hset order state paid");
+  assert.equal(await us("hsetnx order state new"), 0);
+  const read = us("hget order state");
+  assert.equal(await (await store.client("us"))("hget order state"), null);
+  await store.link("eu", "us", "resume");
+  assert.equal(await read, "paid");
+});
+
+test("during a partition, WAIT counts no region, and a pop gets an error that clients retry", async (t) => {
+  const { store, eu, us } = await regions(t, { failoverAfter: "2s" });
+  assert.deepEqual(await eu.pipeline(["set a 1", "wait 1 0"]), ["+OK", 1]);
+  await store.kill("us");
+  await until("us does not count, although it has the write", async () => (await eu("wait 1 1")) === 0);
+  assert.equal(await (await store.client("eu"))("wait 1 1"), 0);
+  assert.equal(await us.next(), CLOSED);
+  await store.kill("eu");
+  store.start("us");
+  await until("the home region is reported", async () => /^-LOADING home region eu/.test(await (await store.client("us"))("brpop jobs 1")));
+});
+
+test("advice names only the lists from which several regions pop", async (t) => {
+  const { store, eu, us } = await regions(t, { collections: [{ name: "cache", type: "Mixed" }] });
+  await eu.pipeline(["rpush jobs a b c", "rpush local a b", "rpush recent a b"]);
+  await eu("lpop local");
+  for (const redis of [eu, us]) {
+    await store.settle();
+    await redis.pipeline(["lpop jobs", "multi", "lpush recent x", "ltrim recent 0 1", "exec"]);
+  }
+  await store.settle();
+  assert.match(await store.atoll("eu", "advise"), /up to 2\. Several regions pop from "jobs", so/);
+});
