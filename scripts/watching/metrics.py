@@ -92,7 +92,7 @@ NODE = [
            "successful `EXEC` are not counted.", "few", "[AtollRedisErrors](runbooks/AtollRedisErrors.md)"),
     Metric("atoll_ephemeral_messages_total", "counter", "messages", ["result"],
            "Editor cursor and Redis Pub/Sub messages between nodes, by result. The results are `sent`, `received`, `duplicate` (also "
-           "arrived over a second route) and `dropped`.", "no `dropped`",
+           "arrived over a second route) and `dropped` (for a node, link or subscriber that fell behind). Large messages count in fragments.", "no `dropped`",
            "cursors lag in other regions, but text is not affected; reduce the size of awareness states"),
     Metric("atoll_writes_sent_total", "counter", "writes", ["to", "outcome"],
            "Attempts to forward a write to its home region. `outcome` is `written`, `refused`, `away` (unreachable) or `unknown`.",

@@ -30,6 +30,26 @@ impl Data {
         Ok(keys)
     }
 
+    /// Keeps those of [`Data::expiring_keys`] that expire completely.
+    pub async fn fully_expired(
+        &self,
+        keys: Vec<(u64, SlotName)>,
+    ) -> Result<Vec<(u64, SlotName)>, DataError> {
+        self.run(move |data| {
+            let mut expired = Vec::new();
+            data.snapshot(|read| {
+                for (at_ms, root) in keys {
+                    if expiry::ends_key(read, &root, at_ms)? {
+                        expired.push((at_ms, root));
+                    }
+                }
+                Ok(())
+            })?;
+            Ok(expired)
+        })
+        .await
+    }
+
     /// How many expired keys this region has garbage-collected since the node started.
     pub fn collected_keys(&self) -> u64 {
         self.node().raft().published.expired.load(Ordering::Relaxed)

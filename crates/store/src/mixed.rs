@@ -153,7 +153,7 @@ impl Keyspace for Space<'_> {
     }
 }
 
-fn stored_slot(read: &dyn Read, at: &SlotName) -> Result<Slot, StoreError> {
+pub(crate) fn stored_slot(read: &dyn Read, at: &SlotName) -> Result<Slot, StoreError> {
     let record = read.get(Family::State, &slot_key::encode(at))?;
     Ok(record.map(slot::decode).transpose()?.unwrap_or_default())
 }

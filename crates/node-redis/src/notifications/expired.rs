@@ -87,7 +87,7 @@ impl Scanner {
             if page.is_empty() {
                 return Ok(());
             }
-            for (at_ms, root) in page {
+            for (at_ms, root) in data.fully_expired(page).await? {
                 let id = (
                     at_ms,
                     BuildHasherDefault::<DefaultHasher>::default().hash_one(&root),

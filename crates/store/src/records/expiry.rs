@@ -125,3 +125,12 @@ pub fn page(
     }
     Ok(keys)
 }
+
+/// Whether a whole key has expired at `at_ms`. A record can also stand for an earlier lifetime of a live key.
+///
+/// # Errors
+/// When the root slot cannot be read.
+pub fn ends_key(read: &dyn Read, root: &SlotName, at_ms: u64) -> Result<bool, StoreError> {
+    let expires = crate::mixed::stored_slot(read, root)?.expires();
+    Ok(expires.is_some_and(|expires| expires.at <= at_ms))
+}
