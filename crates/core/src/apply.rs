@@ -11,6 +11,7 @@ use crate::counter::{Discount, Floor, Fraction, Position};
 use crate::deleted_fields;
 use crate::entry::{Entry, Operation, SlotWrite};
 use crate::ids::Dot;
+use crate::level::Level;
 use crate::lifetime::{self, Life};
 use crate::path::Path;
 use crate::provenance::Provenance;

@@ -118,7 +118,7 @@ impl Outcome<'_> {
                 .skip(1)
                 .for_each(|to| emit('l', "sortstore", to)),
             ("mset" | "msetnx" | "setnx", _) if self.is_positive() => {
-                call.keys().for_each(|key| emit('$', "set", key))
+                call.keys().for_each(|key| emit('$', "set", key));
             }
             (command, [key, ..]) => {
                 if let Some((class, name)) = self.of_first_key(key) {
