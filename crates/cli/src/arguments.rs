@@ -97,6 +97,8 @@ pub(crate) enum StoreCommand {
     Differences,
     /// Show or change region settings, such as retention, browser origins and backups
     Settings(commands::settings::SettingsCommand),
+    /// List collections with their settings, estimated sizes and open conflicts
+    Collections(commands::collections::CollectionsCommand),
     /// Suggest collection settings that would have prevented the recorded conflicts
     Advise(commands::advise::AdviseCommand),
     /// Open the web console in a browser, with your permissions

@@ -3,8 +3,8 @@
 pub(crate) mod branches;
 
 use atoll_api::http::{
-    BatchAnswer, BatchItem, BatchItems, Conflict, ConflictVersion, ExpiresAfter, KeyRef, RawJson,
-    ReadRequest,
+    BatchAnswer, BatchItem, BatchItems, Conflict, ConflictDetail, ConflictVersion, ExpiresAfter,
+    InspectedValue, KeyRef, Place, RawJson, ReadRequest, Reason, SettleRequest,
 };
 use atoll_api::manifest::DataType;
 use atoll_client::{Client, Content, ReadOptions, WriteOptions};
@@ -51,6 +51,9 @@ pub(crate) async fn resolve(
         ))
         .help(MENDING));
     }
+    if let Some(detail) = inspect(client, id).await? {
+        return resolve_on_server(client, detail, choice, replaces).await;
+    }
     let data_type = data_type_of(client, &conflict.collection).await?;
     let options = ReadOptions {
         siblings: true,
@@ -78,6 +81,81 @@ pub(crate) async fn resolve(
     let mut operation = operation(&conflict, data_type, choice)?;
     operation.context = read.context;
     write(client, operation).await
+}
+
+/// `None` from a server before 0.4.0.
+pub(crate) async fn inspect(client: &Client, id: &str) -> Result<Option<ConflictDetail>, Failure> {
+    match client.inspect_conflict(id).await {
+        Err(error) if error.reason() == Some(Reason::NotFound) => Ok(None),
+        detail => Ok(Some(detail?)),
+    }
+}
+
+pub(crate) fn excerpt(value: &InspectedValue) -> String {
+    match &value.value {
+        Some(json) => crate::wording::short(json.get(), 400),
+        None if value.deleted => "nothing".to_owned(),
+        None => "bytes".to_owned(),
+    }
+}
+
+/// The server knows every data type, and records the result and the user.
+async fn resolve_on_server(
+    client: &Client,
+    detail: ConflictDetail,
+    choice: &Choice,
+    replaces: bool,
+) -> Result<BatchAnswer, Failure> {
+    // Read after the tag, so the tag covers no write that this check has missed.
+    let conflict = client.conflict(&detail.question.conflict.id).await?;
+    let id = &conflict.id;
+    if conflict.resolved.is_some() && conflict.replaced && !replaces {
+        let current = detail.current.as_ref().map(excerpt).unwrap_or_default();
+        let place = format!(
+            "{}{}",
+            conflict.key,
+            conflict.field.as_deref().unwrap_or_default()
+        );
+        let message = format!(
+            "conflict {id} is already resolved, and the current value of {place} is {current}"
+        );
+        return Err(Failure::new(message).help("add --replace to overwrite the current value"));
+    }
+    outcome(&conflict, choice)?;
+    let mut asked = SettleRequest::default();
+    match choice {
+        Choice::Version(name) => {
+            let named = conflict
+                .versions
+                .iter()
+                .find(|one| one.region == *name || one.dot == *name);
+            asked.take = named.map(|one| one.dot.clone());
+        }
+        Choice::Value(value) => asked.value = Some(value.clone()),
+        Choice::Delete => asked.delete = true,
+    }
+    let tag = detail
+        .replace_tag
+        .ok_or_else(|| Failure::new(format!("conflict {id} has no versions to choose from")))?;
+    asked.collection.clone_from(&conflict.collection);
+    asked.places = Some(vec![Place {
+        id: id.clone(),
+        tag,
+        ..Place::default()
+    }]);
+    let settled = client.settle(&asked).await?;
+    if let Some(skipped) = settled.skipped.first() {
+        return Err(Failure::new(format!(
+            "cannot resolve conflict {id}: {}",
+            skipped.reason
+        )));
+    }
+    Ok(BatchAnswer {
+        dot: settled.dot.unwrap_or_default(),
+        session: settled.session.unwrap_or_default(),
+        operations: 1,
+        seen_by: None,
+    })
 }
 
 /// Makes a write that leaves the key's expiry as it is.

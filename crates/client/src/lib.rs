@@ -31,6 +31,7 @@ mod data;
 mod declaring;
 mod dialer;
 mod error;
+mod inspection;
 mod ledger;
 pub mod link;
 mod listening;

@@ -65,6 +65,8 @@ pub struct Entry {
     pub drops: Option<Box<Dropping>>,
     /// What it says to the agreement; from level 9 on.
     pub agrees: Option<Box<Statement>>,
+    /// Set if it resolves a conflict on request: the user's name, which is empty if unknown; from level 10 on.
+    pub resolver: Option<Box<str>>,
 }
 
 /// A version that a narrowed context passed over. Another region needs its value for the ledger, and may have replaced it
@@ -212,6 +214,7 @@ impl Entry {
             generated: None,
             drops: None,
             agrees: None,
+            resolver: None,
         }
     }
 
@@ -578,6 +581,7 @@ mod tests {
             generated: None,
             drops: None,
             agrees: None,
+            resolver: None,
         }
     }
 

@@ -79,6 +79,8 @@ impl Level {
     pub const FORWARDED_SCRIPTS: Level = Level::TENTH;
     /// Routine repairs do not displace the record of a repair that removed the last copy of a value.
     pub const LAST_COPIES: Level = Level::TENTH;
+    /// The ledger keeps the result and the user of a requested resolution.
+    pub const RESOLVERS: Level = Level::TENTH;
     /// A quorum of regions distributes unowned stock, instead of the first region.
     pub const ESCROW_QUORUM: Level = Level::TENTH;
     /// Only garbage collection removes an expired escrow counter.

@@ -418,6 +418,9 @@ pub mod pb {
         /// What it says to the agreement.
         #[prost(message, optional, boxed, tag = "19")]
         pub agrees: Option<Box<Statement>>,
+        /// The user who resolves a conflict with it.
+        #[prost(string, optional, tag = "24")]
+        pub resolver: Option<String>,
     }
 
     /// The request that an entry was made of.
@@ -531,6 +534,7 @@ fn without_operations(entry: &Entry) -> pb::Entry {
         generated,
         drops,
         agrees,
+        resolver,
     } = entry;
     pb::Entry {
         replica: dot.replica.0,
@@ -558,6 +562,7 @@ fn without_operations(entry: &Entry) -> pb::Entry {
             .map(|generated| Box::new(generated.into())),
         drops: drops.as_deref().map(|drops| Box::new(drops.into())),
         agrees: agrees.as_deref().map(|agrees| Box::new(agrees.into())),
+        resolver: resolver.as_deref().map(str::to_owned),
     }
 }
 
@@ -642,6 +647,7 @@ impl TryFrom<pb::Entry> for Entry {
             generated,
             drops,
             agrees,
+            resolver,
         } = entry;
         let time = Timestamp(time);
         if time > Timestamp::LATEST {
@@ -690,6 +696,7 @@ impl TryFrom<pb::Entry> for Entry {
             drops: drops
                 .map(|drops| (*drops).try_into().map(Box::new))
                 .transpose()?,
+            resolver: resolver.map(String::into_boxed_str),
             agrees: agrees
                 .map(|agrees| (*agrees).try_into().map(Box::new))
                 .transpose()?,

@@ -70,7 +70,7 @@ pub use self::edits::{Author, Minting};
 pub use self::issuers::fetch_keys;
 pub use self::jwt::is_jwt;
 pub use self::limits::ScopedLimit;
-pub use self::records::Edit;
+pub use self::records::{Edit, removal_in};
 pub use self::session::{PublicKeys, Session, SessionList, check_cookie_size};
 pub use self::sign_in::{NotSignedIn, Shown};
 pub use self::standing::Standing;

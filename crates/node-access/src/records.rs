@@ -128,6 +128,20 @@ pub(crate) struct KeysRecord {
     pub(crate) keys: Vec<Jwk>,
 }
 
+/// The kind and name of what a version of a record removes, if anything. A delete has no `value`.
+pub fn removal_in<'a>(key: &'a str, value: Option<&[u8]>) -> Option<(&'static str, &'a str)> {
+    if let Some(name) = key.strip_prefix(USERS) {
+        let record: UserRecord = serde_json::from_slice(value?).ok()?;
+        record.spec.is_none().then_some(("user", name))
+    } else if let Some(name) = key.strip_prefix(ISSUERS) {
+        let record: IssuerRecord = serde_json::from_slice(value?).ok()?;
+        record.issuer.is_none().then_some(("issuer", name))
+    } else {
+        let name = key.strip_prefix(TOKENS)?;
+        value.is_none().then_some(("token", name))
+    }
+}
+
 impl Edit {
     pub(crate) fn put(key: String, record: &impl Serialize) -> Edit {
         let value = serde_json::to_vec(record).expect("a record is JSON");

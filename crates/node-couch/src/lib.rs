@@ -55,6 +55,7 @@ use http::Method;
 
 use atoll_api::openapi::Matter;
 
+pub use self::validate::validate_edits;
 use atoll_node_http::sending::Retained;
 use atoll_node_http::{Http, Mounted, Protocol, Refused, mount};
 

@@ -1,18 +1,22 @@
 //! The ledger: conflicts between versions, broken constraints and documents with branches, in order of detection.
 
+use std::cell::Cell;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
+use std::ops::ControlFlow;
 
 use atoll_core::drops::Dropped;
 use atoll_core::merge::{self, Contest};
 use atoll_core::permission::Verb;
-use atoll_core::state::{ConflictId, LedgerRow};
+use atoll_core::state::{ConflictId, LedgerRow, SlotName};
 use atoll_core::{
     CollectionName, CollectionSpec, Content, Key, Path, Timestamp, VersionVector, view,
 };
 use atoll_node_access::Standing;
 use atoll_store::engine::Read;
-use atoll_store::query::{self, Conflict};
+use atoll_store::ledger::{self, Resolution, position};
+use atoll_store::query::{self, Conflict, Slots};
+use atoll_store::revisions::Span;
 use atoll_store::revisions::conflicts::{self as branches, Branches};
 use atoll_store::violations::{self, Violation};
 use atoll_store::{Catalog, StoreError};
@@ -34,14 +38,22 @@ pub const KINDS: [&str; 7] = [
 /// That of a collection which was dropped.
 pub const DROP: &str = "drop";
 
+/// The effort for a row that needs lookups in the state.
+const LOOKUP_EFFORT: usize = 24;
+
 /// Which rows to list.
 #[derive(Clone)]
 pub struct ConflictFilter {
     pub collection: Option<CollectionName>,
     pub kind: Option<String>,
     pub is_open: Option<bool>,
-    pub from: Timestamp,
-    pub after: Option<ConflictId>,
+    /// Of [positions](position).
+    pub span: Span,
+    pub key: Option<Key>,
+    /// Lowercase text that a key, field or id must contain.
+    pub search: Option<String>,
+    /// A page ends early once one source of rows has cost as much as skipping this many rows.
+    pub effort_max: usize,
     pub limit: usize,
     /// A page ends once its values have more.
     pub bytes_max: usize,
@@ -52,6 +64,8 @@ pub struct ConflictPage<T> {
     pub rows: Vec<T>,
     pub next: Option<(Timestamp, ConflictId)>,
 }
+
+type Place = (Timestamp, ConflictId);
 
 /// A row of the ledger.
 pub enum Row {
@@ -210,11 +224,19 @@ impl ConflictFilter {
             Row::Branches(row) => (&row.collection, branches::KIND, true),
             Row::Dropped(collection, _) => (collection, DROP, false),
         };
-        self.has(kind, is_open)
-            && self
-                .collection
-                .as_ref()
-                .is_none_or(|wanted| wanted == collection)
+        let is_named = match row {
+            Row::Versions(row) => {
+                let at = &row.conflict.row.at;
+                self.names(row.conflict.id, &at.key, &at.path)
+            }
+            Row::Broken(row) => row
+                .holders
+                .iter()
+                .any(|(key, _)| self.names(row.id, key, &row.path)),
+            Row::Branches(row) => self.names(row.id, &row.key, &Path::root()),
+            Row::Dropped(..) => self.key.is_none() && self.search.is_none(),
+        };
+        self.has(kind, is_open) && self.is_in(collection) && is_named
     }
 
     /// Tells for each of a run of rows whether a page has room for it.
@@ -227,23 +249,140 @@ impl ConflictFilter {
         }
     }
 
-    /// Each source gives a page and one row more, so the first page of all is among them.
-    fn list(&self, read: &dyn Read, catalog: &Catalog) -> Result<ConflictPage<Row>, StoreError> {
+    fn names(&self, id: ConflictId, key: &Key, path: &Path) -> bool {
+        let is_found = |text: &str| {
+            let is_in = |name: &[u8]| String::from_utf8_lossy(name).to_lowercase().contains(text);
+            is_in(key.as_bytes())
+                || is_in(path.as_bytes())
+                || (text.len() == 32 && id.to_string() == text)
+        };
+        self.key.as_ref().is_none_or(|wanted| wanted == key)
+            && self.search.as_deref().is_none_or(is_found)
+    }
+
+    fn is_in(&self, collection: &CollectionName) -> bool {
+        self.collection
+            .as_ref()
+            .is_none_or(|wanted| wanted == collection)
+    }
+
+    /// Each source gives a page and one row more, or the place at which it stopped. The merged page ends at the nearest such place.
+    fn list(
+        &self,
+        read: &dyn Read,
+        catalog: &Catalog,
+        bounds: Option<&Standing>,
+    ) -> Result<ConflictPage<Row>, StoreError> {
+        let ConflictPage { mut rows, next } = self.versions(read, catalog, bounds)?;
+        let mut ends = Vec::from_iter(next);
+        for index in catalog.indexes.iter().filter(|index| {
+            self.is_in(&index.collection)
+                && index
+                    .field
+                    .constraints()
+                    .any(|constraint| self.has(constraint.name(), true))
+        }) {
+            let mut offer = self.collector(bounds, &mut rows, &mut ends);
+            violations::of_index(read, catalog, index, self.span.clone(), &mut |row| {
+                offer(Row::Broken(row))
+            })?;
+        }
+        let is_wanted =
+            |spec: &&CollectionSpec| self.has(branches::KIND, true) && self.is_in(&spec.name);
+        for spec in catalog.of_revisions().filter(is_wanted) {
+            let mut offer = self.collector(bounds, &mut rows, &mut ends);
+            branches::list(read, &spec.name, self.span.clone(), &mut |row| {
+                offer(Row::Branches(row))
+            })?;
+        }
+        for mut row in drops(catalog) {
+            let (time, id) = row.place();
+            if self.span.contains(&position(time, id)) && row.narrow(bounds) && self.takes(&row) {
+                rows.push(row);
+            }
+        }
+        let order = |a: &Place, b: &Place| {
+            if self.span.is_descending {
+                b.cmp(a)
+            } else {
+                a.cmp(b)
+            }
+        };
+        let mut next = ends.into_iter().min_by(order);
+        rows.retain(|row| next.is_none_or(|end| order(&row.place(), &end).is_le()));
+        rows.sort_by(|a, b| order(&a.place(), &b.place()));
+        let mut fits = self.room();
+        if let Some(end) = rows.iter().position(|row| !fits(row)) {
+            rows.truncate(end);
+            next = rows.last().map(Row::place);
+        }
+        Ok(ConflictPage { rows, next })
+    }
+
+    /// Collects the wanted rows of one source, and returns whether that source should continue.
+    fn collector<'a>(
+        &'a self,
+        bounds: Option<&'a Standing>,
+        rows: &'a mut Vec<Row>,
+        ends: &'a mut Vec<Place>,
+    ) -> impl FnMut(Row) -> bool + 'a {
+        let (mut fits, mut effort) = (self.room(), 0);
+        move |mut row: Row| {
+            effort += LOOKUP_EFFORT + row.bytes() / 1024;
+            let (place, mut continues) = (row.place(), effort < self.effort_max);
+            // Narrowing comes first, so that a search cannot match a key that the caller may not read.
+            if row.narrow(bounds) && self.takes(&row) {
+                continues &= fits(&row);
+                rows.push(row);
+            }
+            ends.extend((!continues).then_some(place));
+            continues
+        }
+    }
+
+    /// A page of conflicts between versions, and one row more.
+    fn versions(
+        &self,
+        read: &dyn Read,
+        catalog: &Catalog,
+        bounds: Option<&Standing>,
+    ) -> Result<ConflictPage<Row>, StoreError> {
         let (mut rows, mut contests, mut fits) = (Vec::new(), Contests::default(), self.room());
-        let has_functions = catalog
-            .collections
-            .values()
-            .any(|spec| spec.rules.merge.is_some());
+        let (effort, mut last, mut next) = (Cell::new(0_usize), None, None);
         query::wanted_conflicts(
             read,
             catalog,
-            self.from,
-            self.after,
-            self.collection.as_ref(),
-            // A function may resolve a row that is stored as open.
-            &mut |verdict, resolved| {
+            self.span.clone(),
+            &mut |id, row| {
+                if effort.replace(effort.get() + 1) > self.effort_max {
+                    next = last;
+                    return ControlFlow::Break(());
+                }
+                last = Some((row.first.time.max(row.second.time), id));
+                let SlotName {
+                    collection,
+                    key,
+                    path,
+                } = &row.at;
+                let is_readable = |it: &Standing| {
+                    it.rights
+                        .allows(Verb::Read, collection.as_str(), key.as_str())
+                };
+                ControlFlow::Continue(
+                    self.is_in(collection)
+                        && bounds.is_none_or(is_readable)
+                        && self.names(id, key, path),
+                )
+            },
+            &mut |row, verdict, resolved| {
+                if verdict.winner.is_none() {
+                    effort.set(effort.get() + LOOKUP_EFFORT);
+                }
+                // A function may resolve a row that is stored as open.
+                let spec = catalog.collections.get(&row.at.collection);
+                let has_function = spec.is_some_and(|spec| spec.rules.merge.is_some());
                 self.has(verdict.kind, resolved.is_none())
-                    || (has_functions && self.has(verdict.kind, false))
+                    || (has_function && self.has(verdict.kind, false))
             },
             &mut |conflict| {
                 let row = contests.row(read, catalog, conflict, false);
@@ -252,56 +391,8 @@ impl ConflictFilter {
                 goes_on
             },
         )?;
-        let mut rows = rows.into_iter().collect::<Result<Vec<_>, _>>()?;
-        let indexes = catalog.indexes.iter().filter(|index| {
-            self.collection
-                .as_ref()
-                .is_none_or(|wanted| *wanted == index.collection)
-        });
-        for index in indexes.filter(|index| {
-            index
-                .field
-                .constraints()
-                .any(|constraint| self.has(constraint.name(), true))
-        }) {
-            let mut fits = self.room();
-            violations::of_index(
-                read,
-                catalog,
-                index,
-                (self.from, self.after),
-                &mut |violation| {
-                    let row = Some(Row::Broken(violation)).filter(|row| self.takes(row));
-                    let goes_on = row.as_ref().is_none_or(&mut fits);
-                    rows.extend(row);
-                    goes_on
-                },
-            )?;
-        }
-        let is_wanted = |spec: &&CollectionSpec| {
-            self.has(branches::KIND, true)
-                && self
-                    .collection
-                    .as_ref()
-                    .is_none_or(|wanted| *wanted == spec.name)
-        };
-        for spec in catalog.of_revisions().filter(is_wanted) {
-            let mut fits = self.room();
-            branches::list(read, &spec.name, (self.from, self.after), &mut |row| {
-                rows.push(Row::Branches(row));
-                rows.last().is_some_and(&mut fits)
-            })?;
-        }
-        let is_later = |(time, id)| (time, Some(id)) > (self.from, self.after);
-        rows.extend(drops(catalog).filter(|row| is_later(row.place()) && self.takes(row)));
-        rows.sort_by_key(Row::place);
-        let mut fits = self.room();
-        let end = rows.iter().position(|row| !fits(row));
-        rows.truncate(end.unwrap_or(usize::MAX));
-        Ok(ConflictPage {
-            next: end.and(rows.last()).map(Row::place),
-            rows,
-        })
+        let rows = rows.into_iter().collect::<Result<_, _>>()?;
+        Ok(ConflictPage { rows, next })
     }
 }
 
@@ -323,11 +414,10 @@ impl Data {
         let (ConflictPage { mut rows, next }, vector) = self
             .long_read(
                 crate::Retains::PAGE,
-                move |_, read| listed.list(read, &declared),
+                move |_, read| listed.list(read, &declared, bounds.as_deref()),
                 |_, page, vector| Ok((page, vector)),
             )
             .await?;
-        rows.retain_mut(|row| row.narrow(bounds.as_deref()));
         for row in &mut rows {
             self.ask_function(&catalog, row).await?;
         }
@@ -373,6 +463,26 @@ impl Data {
         Ok((row, vector))
     }
 
+    /// The write that replaced both versions of a row, if any.
+    pub async fn resolution(&self, row: &Versions) -> Result<Option<Resolution>, DataError> {
+        let (id, at) = (row.conflict.id, &row.conflict.row.at);
+        self.check_right(Verb::Read, &at.collection, at.key.as_str())?;
+        Ok(self
+            .read_items(1, move |read| ledger::resolution(read, id), Ok)
+            .await?
+            .0)
+    }
+
+    /// A slot and the slots above it. Empty if the key has expired.
+    pub async fn slots_along(&self, at: SlotName) -> Result<Slots, DataError> {
+        self.check_right(Verb::Read, &at.collection, at.key.as_str())?;
+        let (mut slots, _) = self
+            .read_items(1, move |read| ledger::slots_along(read, &at), Ok)
+            .await?;
+        self.hide_expired(&mut slots);
+        Ok(slots)
+    }
+
     async fn ask_function(&self, catalog: &Catalog, row: &mut Row) -> Result<(), DataError> {
         if let Row::Versions(row) = row
             && let Some(contest) = &row.contest
@@ -401,7 +511,7 @@ fn is_replaced(
     let Some(lens) = catalog.lens(&at.collection) else {
         return Ok(false);
     };
-    let (slots, above) = (slots_of(read, &lens, &at.key)?, at.path.above());
+    let (slots, above) = (ledger::slots_along(read, at)?, at.path.above());
     let stands = |dot| {
         slots.iter().any(|(path, slot)| {
             *path == at.path && slot.visible().any(|version| version.dot == dot)

@@ -61,6 +61,8 @@ impl Data {
         let write = match call.payload_for(self.node().identity())? {
             Payload::Write(write) => write,
             Payload::Overview => return Box::pin(overview::encode_own(self.node())).await.map(Ok),
+            // HTTP v1 serves these, because the response has its format.
+            Payload::Read(_) => return None,
             Payload::Vector => {
                 let current = self.catch_up().await.and_then(|()| self.check_whole());
                 let vector = pb::Vector::from(&*self.node().vector());

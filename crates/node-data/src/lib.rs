@@ -9,6 +9,8 @@
 //! | [`revisions`] | CouchDB's databases; [`batch`] writes many revisions |
 //! | [`texts`] | what Yjs shares; [`yjs`] reads its updates |
 //! | [`mixed`] | Redis' commands; [`expirations`] lists expiring keys; [`shared_queues`] finds pops in several regions |
+//! | [`elements`] | reads and changes parts of a Redis key for tools |
+//! | [`sizes`] | counts the keys and bytes of collections |
 //! | [`scripts`] | routes Redis scripts; [`key_locks`] orders them with other writes |
 //! | [`workers`] | runs users' code in other processes |
 //! | [`restore`] | writes an archive's keys back |
@@ -42,6 +44,7 @@ mod current;
 mod cursor;
 mod deleting;
 mod dropping;
+mod elements;
 mod error;
 mod expirations;
 mod feed;
@@ -67,6 +70,7 @@ mod rights;
 pub mod scripts;
 mod session;
 mod shared_queues;
+mod sizes;
 mod texts;
 mod watchers;
 pub mod workers;
@@ -101,6 +105,7 @@ pub use self::new_conflicts::NewConflicts;
 pub use self::process::Health;
 pub use self::read::{Found, Wanted};
 pub use self::revisions::Database;
+pub use self::sizes::Size;
 pub use self::texts::Text;
 use atoll_node_access::{Actor, Proof};
 pub use atoll_node_host::memory;
@@ -140,6 +145,7 @@ struct Shared {
     watchers: watchers::Watchers,
     creating: creating::Creating,
     escrow: rights::State,
+    sizes: sizes::Sizes,
     users: access::Users,
 }
 
@@ -161,6 +167,7 @@ impl Data {
             workers: workers::Workers::default(),
             creating: creating::Creating::default(),
             escrow: rights::State::default(),
+            sizes: sizes::Sizes::default(),
             watchers: watchers::Watchers::default(),
             folds: Semaphore::new(FOLDS_AT_ONCE),
         };

@@ -29,7 +29,7 @@ const DRAFT: Retains = Retains::UpTo(256 << 20);
 pub struct Trial<'a> {
     data: &'a Data,
     scope: &'a Arc<Scope>,
-    draft: Draft<'a>,
+    pub(super) draft: Draft<'a>,
     writes: Vec<Call>,
     /// Set unless another region confirms the clock: a time that has certainly passed.
     floor_ms: Option<u64>,

@@ -4,6 +4,7 @@ use tokio::sync::{OwnedSemaphorePermit, broadcast};
 
 use atoll_core::state::ConflictId;
 use atoll_store::Catalog;
+use atoll_store::ledger::position;
 
 use super::conflicts::Row;
 use super::{ConflictFilter, Data, DataError};
@@ -59,12 +60,11 @@ impl NewConflicts {
         &mut self,
         show: fn(&Catalog, &Row) -> T,
     ) -> Result<Vec<T>, DataError> {
-        if let Some(open) = self.open.take() {
+        if let Some(mut open) = self.open.take() {
             let (page, _) = self.data.conflicts(open.clone(), show).await?;
-            self.open = page.next.map(|(from, id)| ConflictFilter {
-                from,
-                after: Some(id),
-                ..open
+            self.open = page.next.map(|(detected, id)| {
+                open.span.pass(&position(detected, id));
+                open
             });
             return Ok(page.rows);
         }

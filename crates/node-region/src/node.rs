@@ -1,7 +1,6 @@
 //! One storage node: what the HTTP routes, the links and the commands for people ask of it.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -68,7 +67,8 @@ pub struct LocalRegion {
     pub(crate) declaring: tokio::sync::Mutex<()>,
     /// How the store is asked as a whole.
     pub(crate) asking: Asking,
-    pub(crate) open_conflicts: AtomicU64,
+    /// `None` until the first count.
+    pub(crate) open_conflicts: watch::Sender<Option<BTreeMap<CollectionName, u64>>>,
     pub(crate) broken: Broken,
 }
 
@@ -128,7 +128,7 @@ impl LocalRegion {
             membership: Arc::default(),
             declaring: tokio::sync::Mutex::default(),
             asking: Asking::default(),
-            open_conflicts: AtomicU64::new(0),
+            open_conflicts: watch::Sender::new(None),
             broken: Mutex::default(),
             host,
             raft,
@@ -192,7 +192,34 @@ impl LocalRegion {
 
     /// Ledger rows that nobody has resolved, as counted a moment ago.
     pub fn open_conflicts(&self) -> u64 {
-        self.open_conflicts.load(Ordering::Relaxed)
+        let counts = self.open_conflicts.borrow();
+        counts.iter().flat_map(BTreeMap::values).sum()
+    }
+
+    /// The same for one collection; `None` until the first count.
+    pub fn open_conflicts_in(&self, collection: &CollectionName) -> Option<u64> {
+        let counts = self.open_conflicts.borrow();
+        Some(counts.as_ref()?.get(collection).copied().unwrap_or(0))
+    }
+
+    /// What each other region is known to have on disk. Includes evicted regions, which may still serve clients.
+    pub fn confirmed_vectors(&self, stable: &VersionVector) -> Vec<(String, VersionVector)> {
+        let (catalog, mut vectors) = (self.catalog(), Vec::new());
+        for member in catalog
+            .regions
+            .present()
+            .chain(self.members.let_go(&catalog))
+        {
+            if member.replica != self.replica() {
+                let heard = self.peers.durable(member.replica);
+                let implied = (!member.is_retired()).then(|| stable.clone());
+                vectors.push((
+                    member.region.to_string(),
+                    heard.or(implied).unwrap_or_default(),
+                ));
+            }
+        }
+        vectors
     }
 
     /// Its configuration.

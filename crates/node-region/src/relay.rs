@@ -110,6 +110,18 @@ impl Relay {
         progress::timeout(within, read).await.ok()?
     }
 
+    /// The response of `target` to an encoded read of one key.
+    pub async fn read_key(
+        &self,
+        target: &RegionName,
+        read: Bytes,
+        within: Duration,
+    ) -> Option<Bytes> {
+        timeout(within, self.read(target, Payload::Read(read), within))
+            .await
+            .ok()?
+    }
+
     /// The encoded overview of a region that has not responded to a direct status request.
     pub(crate) async fn overview(&self, target: &RegionName, within: Duration) -> Option<Bytes> {
         let is_direct = self.remote(target).state.borrow().route().is_empty();

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use atoll_core::{CollectionSpec, DataType};
-use atoll_store::{StoreError, Upkeep, revisions};
+use atoll_store::{Upkeep, revisions};
 
 use crate::node::LocalRegion;
 use crate::raft_node::readings;
@@ -65,18 +65,5 @@ impl LocalRegion {
     pub(crate) fn is_indexing(&self, spec: &CollectionSpec) -> bool {
         spec.data_type == DataType::Revisions
             && readings::is_indexing(&self.raft, &spec.name).unwrap_or(false)
-    }
-
-    /// The documents that have several live leaves.
-    pub(crate) fn count_branches(&self) -> Result<u64, StoreError> {
-        let catalog = self.catalog();
-        catalog
-            .of_revisions()
-            .map(|spec| {
-                self.raft
-                    .engine
-                    .snapshot(|read| revisions::conflicts::count(read, &spec.name))
-            })
-            .sum()
     }
 }

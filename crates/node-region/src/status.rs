@@ -3,23 +3,27 @@
 pub mod follower;
 
 use std::collections::BTreeMap;
+use std::ops::ControlFlow;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use atoll_api::http::{
-    ClockState, ClockStatus, CollectionStatus, Convergence, DrainProgress, PeerStatus, Progress,
-    Readiness, SlowLink, Status, StatusWithChores,
+    ClockState, ClockStatus, CollectionStatus, Convergence, DrainProgress, MemoryStatus,
+    PeerStatus, Progress, Readiness, SlowLink, Status, StatusWithChores,
 };
 use atoll_api::manifest::{ConflictsSpec, DeclaredCollection};
 use atoll_core::collection::Regions;
-use atoll_core::view::Verdict;
-use atoll_core::{CollectionSpec, MemberState, Policy, Timestamp, UpdateDelete, VersionVector};
+use atoll_core::{
+    CollectionName, CollectionSpec, MemberState, Policy, UpdateDelete, VersionVector,
+};
 
+use atoll_store::revisions::{self, Span};
 use atoll_store::{Catalog, StoreError, query};
 
 use crate::node::LocalRegion;
 use atoll_node_host::chores;
+use atoll_node_host::surroundings::Work;
+use atoll_node_host::telemetry::process;
 use atoll_node_host::tls::NodeTls;
 
 const COUNTED_EVERY: Duration = Duration::from_secs(2);
@@ -43,6 +47,7 @@ impl LocalRegion {
         let latency = self.raft.group.disk().sustained_high_latency();
         status.slow_sync_seconds = latency.as_ref().map(Duration::as_secs_f64);
         status.slow_links = self.slow_links();
+        status.memory = Some(self.memory_status());
         status.restore = self
             .raft
             .group
@@ -50,6 +55,17 @@ impl LocalRegion {
             .restore()
             .filter(|_| !self.raft.is_restoring());
         status
+    }
+
+    fn memory_status(&self) -> MemoryStatus {
+        let (plan, mut memory) = (self.host.memory.plan(), MemoryStatus::default());
+        memory.budget_bytes = plan.total_bytes as u64;
+        memory.limit_bytes = plan.limit_bytes.map(|bytes| bytes as u64);
+        // A simulation must not depend on the machine.
+        if matches!(self.host.surroundings.work, Work::Threads) {
+            memory.resident_bytes = process::memory_bytes();
+        }
+        memory
     }
 
     /// A region that copies the state is sent no entries, so its links lag for another reason.
@@ -226,16 +242,10 @@ pub(crate) async fn count_open_conflicts(inner: Arc<LocalRegion>) {
             .host
             .surroundings
             .work
-            .run(move || {
-                Ok::<_, StoreError>(
-                    open_conflicts(&counting)?
-                        + counting.count_violations()?
-                        + counting.count_branches()?,
-                )
-            })
+            .run(move || open_conflicts(&counting))
             .await
         {
-            Ok(Ok(open)) => inner.open_conflicts.store(open, Ordering::Relaxed),
+            Ok(Ok(open)) => drop(inner.open_conflicts.send_replace(Some(open))),
             Ok(Err(error)) => {
                 tracing::warn!(%error, "open conflicts could not be counted");
                 chores::failed(error);
@@ -249,30 +259,37 @@ pub(crate) async fn count_open_conflicts(inner: Arc<LocalRegion>) {
     }
 }
 
-fn open_conflicts(inner: &LocalRegion) -> Result<u64, StoreError> {
-    let catalog = inner.catalog();
-    let keeps_several = |spec: &&CollectionSpec| {
+fn open_conflicts(inner: &LocalRegion) -> Result<BTreeMap<CollectionName, u64>, StoreError> {
+    let (catalog, mut open) = (inner.catalog(), inner.count_violations()?);
+    for spec in catalog.of_revisions() {
+        let count = inner
+            .raft
+            .engine
+            .snapshot(|read| revisions::conflicts::count(read, &spec.name))?;
+        open.insert(spec.name.clone(), count);
+    }
+    let keeps_several = |spec: &CollectionSpec| {
         spec.policy == Policy::KeepSiblings || spec.update_delete == UpdateDelete::KeepBoth
     };
-    // Rows of other collections are passed over as if they were not declared.
-    let kept = catalog.collections.values().filter(keeps_several);
-    let catalog = Catalog {
-        collections: kept.map(|spec| (spec.name.clone(), spec.clone())).collect(),
-        regions: catalog.regions.clone(),
-        level: catalog.level,
-        ..Catalog::default()
-    };
-    if catalog.collections.is_empty() {
-        return Ok(0);
+    if !catalog.collections.values().any(keeps_several) {
+        return Ok(open);
     }
-    let mut open = 0;
-    let mut count = |_: &Verdict, resolved: Option<Timestamp>| {
-        open += u64::from(resolved.is_none());
-        false
-    };
-    let from = Timestamp::default();
     inner.raft.engine.snapshot(|read| {
-        query::wanted_conflicts(read, &catalog, from, None, None, &mut count, &mut |_| true)
+        query::wanted_conflicts(
+            read,
+            &catalog,
+            Span::default(),
+            &mut |_, row| {
+                let spec = catalog.collections.get(&row.at.collection);
+                ControlFlow::Continue(spec.is_some_and(keeps_several))
+            },
+            &mut |row, _, resolved| {
+                *open.entry(row.at.collection.clone()).or_default() +=
+                    u64::from(resolved.is_none());
+                false
+            },
+            &mut |_| true,
+        )
     })?;
     Ok(open)
 }

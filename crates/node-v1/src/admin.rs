@@ -37,6 +37,9 @@ fn set_paused(http: &V1, request: &Request, paused: bool) -> Answer {
         let detail = "there is no such link into this region; GET /v1/links lists the links";
         Refused::new(Reason::NotFound, detail)
     })?;
+    if !paused {
+        http.0.partitions.forget(&link);
+    }
     reply::json(StatusCode::OK, &link)
 }
 

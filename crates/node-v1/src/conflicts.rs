@@ -1,4 +1,4 @@
-//! The ledger: `GET /v1/conflicts` and `/v1/conflicts/{id}`.
+//! The ledger: `GET /v1/conflicts`, `/v1/conflicts/{id}` and `/v1/inspect/conflicts`.
 
 use axum::body::Body;
 use axum::extract::Request;
@@ -9,19 +9,24 @@ use http::StatusCode;
 use serde::Deserialize;
 use tokio::time::Instant;
 
-use atoll_api::http::{ConflictList, Reason};
+use atoll_api::http::{ConflictList, ConflictSearch, LedgerQuery, Reason};
 use atoll_core::Timestamp;
 use atoll_core::state::ConflictId;
+use atoll_store::ledger::position;
+use atoll_store::revisions::Span;
 
 use super::changes::{SILENT_FOR, lines};
 use super::head::Head;
-use super::ledger_row::{shown, without_values};
+use super::ledger_row::{readable, shown, without_values};
 use super::query::invalid;
-use super::{Answer, V1, reply, session};
+use super::{Answer, V1, inspect, reply, session};
 use atoll_node_data::{ConflictFilter, KINDS, NewConflicts};
 use atoll_node_http::bounds::ANSWER_BYTES_MAX;
 use atoll_node_http::path;
 use atoll_node_http::problem::Refused;
+
+/// Bounds the time of one page of a search. See [`ConflictFilter::effort_max`].
+const SEARCH_EFFORT: usize = 120_000;
 
 /// [`atoll_api::http::ConflictQuery`], and whether to follow.
 #[derive(Default, Deserialize)]
@@ -65,6 +70,65 @@ pub(crate) async fn list_conflicts(http: V1, request: Request) -> Answer {
     let mut response = reply::json(StatusCode::OK, &list)?;
     reply::saw(&http, &mut response, &vector);
     Ok(response)
+}
+
+pub(crate) async fn search(http: V1, request: Request) -> Answer {
+    let query: LedgerQuery = inspect::begin(&http, request).await?;
+    if query.take.is_some()
+        || query.delete.is_some()
+        || query.ids.is_some()
+        || query.field.is_some()
+    {
+        return Err(invalid(
+            "take, delete, ids and field apply only to /v1/inspect/resolutions",
+        ));
+    }
+    let show = if query.values == Some(true) {
+        readable
+    } else {
+        without_values
+    };
+    let (page, vector) = http.data().conflicts(searched(&query)?, show).await?;
+    let mut found = ConflictSearch::default();
+    found.conflicts = page.rows;
+    found.next = page.next.map(|(detected, id)| cursor(detected, id));
+    found.restricted = inspect::is_restricted(&http, query.collection.as_deref())?;
+    let mut response = reply::json(StatusCode::OK, &found)?;
+    reply::saw(&http, &mut response, &vector);
+    Ok(response)
+}
+
+pub(super) fn searched(query: &LedgerQuery) -> Result<ConflictFilter, Refused> {
+    let mut filter = wanted(&ConflictQuery {
+        collection: query.collection.clone(),
+        kind: query.kind.clone(),
+        state: query.state.clone(),
+        limit: query.limit,
+        ..ConflictQuery::default()
+    })?;
+    filter.span.is_descending = match query.order.as_deref() {
+        None | Some("newest") => true,
+        Some("oldest") => false,
+        Some(_) => return Err(invalid("order must be newest or oldest")),
+    };
+    for (time, is_lower) in [(&query.from, true), (&query.to, false)] {
+        let Some(time) = time else { continue };
+        let ms = super::query::time_ms(time)
+            .ok_or_else(|| invalid("from and to must be times such as 2026-01-02T03:04:05Z"))?;
+        filter.span.narrow(
+            position(Timestamp::from_millis(ms), ConflictId(0)),
+            is_lower,
+        );
+    }
+    match query.since.as_deref().map(since).transpose()? {
+        Some((detected, Some(id))) => filter.span.pass(&position(detected, id)),
+        Some((from, None)) => filter.span.narrow(position(from, ConflictId(0)), true),
+        None => {}
+    }
+    filter.key = query.key.clone().map(path::key_in_body).transpose()?;
+    filter.search = query.search.as_deref().map(str::to_lowercase);
+    filter.effort_max = SEARCH_EFFORT;
+    Ok(filter)
 }
 
 pub(crate) async fn get_conflict(http: V1, request: Request) -> Answer {
@@ -136,13 +200,19 @@ pub(super) fn wanted(query: &ConflictQuery) -> Result<ConflictFilter, Refused> {
         return Err(invalid(format!("kind must be one of {}", KINDS.join(", "))));
     }
     let since = query.since.as_deref().map(since).transpose()?;
-    let (from, after) = since.unwrap_or_default();
+    let mut span = Span::default();
+    match since.unwrap_or_default() {
+        (detected, Some(id)) => span.pass(&position(detected, id)),
+        (from, None) => span.from = position(from, ConflictId(0)),
+    }
     Ok(ConflictFilter {
         collection: collection.transpose()?,
         kind: query.kind.clone(),
         is_open,
-        from,
-        after,
+        span,
+        key: None,
+        search: None,
+        effort_max: usize::MAX,
         limit: super::query::limit(query.limit)?,
         bytes_max: ANSWER_BYTES_MAX / 2, // as of a page of keys
     })

@@ -333,7 +333,7 @@ fn not_whole() -> Refused {
 
 fn is_read(parts: &http::request::Parts) -> bool {
     let matched = parts.extensions.get::<MatchedPath>();
-    matched.is_some_and(|path| path.as_str() == "/v1/read")
+    matched.is_some_and(|path| matches!(path.as_str(), "/v1/read" | "/v1/inspect/keys"))
 }
 
 fn unknown() -> Refused {

@@ -7,6 +7,7 @@ use atoll_core::drops::Dropped;
 use atoll_core::provenance::Precedence;
 use atoll_core::revisions::Stored;
 use atoll_core::slot::Partner;
+use atoll_core::types::mixed::{Kind, inspect, names};
 use atoll_core::{CollectionName, Content, Dot, Key, Path, Timestamp, Value, Version};
 use atoll_store::revisions::conflicts::{self, Branches};
 use atoll_store::violations::Violation;
@@ -22,6 +23,35 @@ pub(super) fn shown(catalog: &Catalog, row: &Row) -> Conflict {
         Row::Branches(branches) => of_branches(catalog, branches),
         Row::Dropped(collection, dropped) => of_drop(catalog, collection, dropped),
     }
+}
+
+/// Like [`shown`], but the versions of a Redis key also have their text as `value`.
+pub(super) fn readable(catalog: &Catalog, row: &Row) -> Conflict {
+    let mut conflict = shown(catalog, row);
+    if let Row::Versions(row) = row {
+        for (version, content) in conflict.versions.iter_mut().zip(&row.conflict.contents) {
+            add_text(version, &row.conflict.row.at.path, content.as_ref());
+        }
+    }
+    conflict
+}
+
+pub(super) fn add_text(version: &mut ConflictVersion, path: &Path, content: Option<&Content>) {
+    if let Some(Content::Value(stored)) = content
+        && let Some(text) = redis_version(path, stored)
+    {
+        version.value = Shown::of(&text).value;
+    }
+}
+
+/// A stored version of a Redis element as a JSON string; `None` for other slots.
+pub(super) fn redis_version(path: &Path, stored: &Value) -> Option<Value> {
+    Kind::of(path)?;
+    inspect::split(path, &stored.data).map(|(_, value)| redis_text(&value))
+}
+
+pub(super) fn redis_text(bytes: &[u8]) -> Value {
+    Value::json(serde_json::json!(names::text(bytes)).to_string())
 }
 
 pub(super) fn without_values(catalog: &Catalog, row: &Row) -> Conflict {

@@ -26,9 +26,11 @@ pub mod expiry_export;
 mod find;
 mod forward;
 mod head;
+mod inspect;
 mod ledger_row;
 mod members;
 mod page;
+mod partitions;
 mod preview;
 mod probes;
 mod query;
@@ -53,13 +55,19 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use axum::response::Response;
+use futures_util::future::BoxFuture;
 use tokio::sync::Semaphore;
 
+use atoll_core::revisions::Edit;
+use atoll_node_data::Database;
 use atoll_node_http::{Http, Refused};
 use atoll_node_region::node::LocalRegion;
 
 /// What a handler ends in.
 type Answer = Result<Response, Refused>;
+
+/// Runs a database's validators on edits of the document with this id.
+pub type Validate = fn(Database, String, Vec<Edit>) -> BoxFuture<'static, Result<(), Refused>>;
 
 /// What its handlers share. It alone of the protocols has the region, which it administers.
 #[derive(Clone)]
@@ -70,10 +78,12 @@ struct Shared {
     last_read: session::LastRead,
     /// One permit. A declaration copies rules from the catalog, which another declaration must not change in the meantime.
     declaring: Semaphore,
+    validate: Validate,
+    partitions: partitions::Isolated,
 }
 
 impl V1 {
-    pub fn new(http: Http, node: Arc<LocalRegion>) -> V1 {
+    pub fn new(http: Http, node: Arc<LocalRegion>, validate: Validate) -> V1 {
         let last_read = session::LastRead::default();
         let declaring = Semaphore::new(1);
         V1(
@@ -81,6 +91,8 @@ impl V1 {
                 node,
                 last_read,
                 declaring,
+                validate,
+                partitions: partitions::Isolated::default(),
             }),
             http,
         )

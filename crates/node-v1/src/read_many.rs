@@ -61,7 +61,7 @@ fn named(http: &V1, keys: Vec<KeyRef>) -> Result<Vec<(CollectionName, Key)>, Ref
     named.collect()
 }
 
-fn sized_item(lens: &Lens<'_>, key: &Key, slots: &Slots) -> (ReadItem, usize) {
+pub(crate) fn sized_item(lens: &Lens<'_>, key: &Key, slots: &Slots) -> (ReadItem, usize) {
     let mut item = ReadItem {
         collection: lens.spec.name.to_string(),
         key: key.as_str().to_owned(),

@@ -11,7 +11,7 @@ use axum::response::Response;
 use axum::routing::{self, MethodRouter};
 use http::{HeaderValue, Method};
 
-use super::{access, signing_in};
+use super::{access, inspect, partitions, signing_in};
 use atoll_api::http::Reason;
 use atoll_api::openapi::{self, Matter, ROUTES, Route};
 
@@ -119,6 +119,19 @@ fn handler(route: &Route) -> Option<MethodRouter<V1>> {
         "getConflict" => routing::get(conflicts::get_conflict),
         "getQuestion" => routing::get(super::settle::get_question),
         "settleConflicts" => routing::post(super::settle::settle),
+        "searchConflicts" => routing::get(conflicts::search),
+        "inspectConflict" => routing::get(super::settle::detail::get),
+        "previewResolutions" => routing::get(super::settle::preview::get),
+        "inspectCollections" => routing::get(inspect::collections::get),
+        "inspectKeys" => routing::post(inspect::keys::summaries),
+        "listElements" => routing::get(inspect::keys::elements),
+        "changeElement" => routing::post(inspect::keys::change_element),
+        "inspectCopies" => routing::get(inspect::copies::get),
+        "inspectNodes" => routing::get(inspect::nodes),
+        "listPendingRemovals" => routing::get(inspect::removals),
+        "listPartitions" => routing::get(partitions::list),
+        "partitionRegion" => routing::put(partitions::isolate),
+        "healRegion" => routing::delete(partitions::heal),
         "getAdvice" => routing::get(super::advice::get),
         "status" => routing::get(status::status),
         "overview" => routing::get(status::overview),

@@ -26,6 +26,7 @@ use atoll_node_http::media::Media;
 use atoll_node_http::problem::Refused;
 use atoll_node_http::{body, json, path};
 use atoll_node_raft::network::MESSAGE_BYTES_MAX;
+use atoll_node_region::relay::Payload;
 
 pub(crate) async fn put_key(http: V1, request: Request) -> Answer {
     let (target, body) = Target::of(&http, request, path::key).await?;
@@ -66,6 +67,11 @@ pub(super) async fn at_home(http: V1, request: Request) -> Answer {
         Refused::new(super::state::reason_of(why), why.to_string())
             .leader(leader.filter(|_| call.needs_relay()))
     })?;
+    if !call.needs_relay()
+        && let Some(Payload::Read(read)) = call.clone().payload_for(http.node().identity())
+    {
+        return Box::pin(super::inspect::copies::serve(&http, read)).await;
+    }
     let answer = http.data().serve_home(call).await;
     let foreign = || {
         Refused::new(

@@ -23,7 +23,9 @@ impl Protocols {
     pub(crate) fn new(region: &Arc<LocalRegion>, data: Data, bounds: Bounds) -> Protocols {
         let http = Http::new(data, region.host().tls.clone(), bounds);
         Protocols {
-            v1: V1::new(http.clone(), Arc::clone(region)),
+            v1: V1::new(http.clone(), Arc::clone(region), |database, id, edits| {
+                Box::pin(atoll_node_couch::validate_edits(database, id, edits))
+            }),
             couch: Couch::new(http.clone()),
             live: Live::new(http.clone()),
             http,

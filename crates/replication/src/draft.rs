@@ -81,6 +81,7 @@ mod tests {
                 generated: None,
                 drops: None,
                 agrees: None,
+                resolver: None,
             }));
         }
         draft.finish(&mut 0).map(|batch| batch.min_reader)

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 
 use atoll_core::permission::COLLECTION;
-use atoll_core::{Content, Key};
+use atoll_core::{Content, Key, Version};
 
 use crate::StoreError;
 use crate::engine::{Direction, Family, Read, flow};
@@ -50,6 +50,34 @@ pub fn all(read: &dyn Read, visit: &mut dyn FnMut(Record)) -> Result<(), StoreEr
         },
     )?;
     Ok(outcome?)
+}
+
+/// Shows every current version of every record.
+///
+/// # Errors
+/// When a record cannot be read.
+pub fn each_version(
+    read: &dyn Read,
+    visit: &mut dyn FnMut(&Key, &Version),
+) -> Result<(), StoreError> {
+    let (prefix, mut outcome) = (slot_key::collection_prefix(&COLLECTION.name), Ok(()));
+    let mut show = |place: &[u8], stored: &[u8]| -> Result<(), StoreError> {
+        let key = slot_key::decode(place)?.key;
+        for version in slot::decode(Bytes::copy_from_slice(stored))?.siblings {
+            visit(&key, &version);
+        }
+        Ok(())
+    };
+    read.scan_prefix(
+        Family::State,
+        &prefix,
+        Direction::Forward,
+        &mut |place, stored| {
+            outcome = show(place, stored);
+            flow(outcome.is_ok())
+        },
+    )?;
+    outcome
 }
 
 fn versions(stored: Bytes) -> Vec<Option<Bytes>> {

@@ -124,6 +124,8 @@ pub struct Request {
     pub generates_key: bool,
     /// Its home is away: collections that allow it are written here.
     pub is_away: bool,
+    /// See [`atoll_core::Entry::resolver`].
+    pub resolver: Option<Box<str>>,
     /// A region is unreachable, so new stock stays in this region; from level 10 on.
     pub keeps_stock: bool,
     /// No other region confirms the clock, so a removal that finds its key expired deletes the key; from level 10 on.
@@ -392,6 +394,7 @@ impl From<&Request> for RequestPb {
             is_away: request.is_away,
             keeps_stock: request.keeps_stock,
             deletes_expired: request.deletes_expired,
+            resolver: request.resolver.as_deref().map(str::to_owned),
             derived: request.derived.as_deref().map(derived_to_pb),
             merged: request.merged.iter().map(Into::into).collect(),
             trace: request.trace.map(Into::into),
@@ -407,6 +410,7 @@ impl TryFrom<RequestPb> for Request {
             intents: wire::read_all(request.intents, TryInto::try_into)?,
             trace: request.trace.and_then(Into::into),
             idempotency: idempotency_key(request.idempotency)?,
+            resolver: request.resolver.map(String::into_boxed_str),
             derived: request
                 .derived
                 .as_deref()
@@ -539,6 +543,8 @@ struct RequestPb {
     keeps_stock: bool,
     #[prost(bool, tag = "14")]
     deletes_expired: bool,
+    #[prost(string, optional, tag = "24")]
+    resolver: Option<String>,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -16,6 +16,7 @@
 pub mod access;
 mod agreed_rules;
 mod catalog;
+pub mod census;
 pub mod command;
 pub mod compare;
 pub mod copy;
@@ -24,6 +25,7 @@ pub mod engine;
 mod error;
 pub mod format;
 pub mod kinds;
+pub mod ledger;
 pub mod listing;
 pub mod log;
 pub mod lookup;

@@ -17,6 +17,7 @@ pub use crate::records::arrival::read as arrival_of;
 use crate::records::ledger_row::{self, KeptRow};
 use crate::records::retained::Retained;
 use crate::records::{idempotency, ledger_values, slot, slot_key};
+use crate::revisions::Span;
 use crate::scan::Scan;
 use crate::transaction::{KEYS_A_CALL, Retention, Transaction};
 
@@ -367,7 +368,10 @@ pub struct Conflict {
 }
 
 /// Whether a conflict is wanted, by its verdict and when it was resolved.
-pub type Wants<'a> = dyn FnMut(&view::Verdict, Option<Timestamp>) -> bool + 'a;
+pub type Wants<'a> = dyn FnMut(&LedgerRow, &view::Verdict, Option<Timestamp>) -> bool + 'a;
+
+/// Decides from a row alone whether to look at it further, or ends the scan before that row.
+pub type Selects<'a> = dyn FnMut(ConflictId, &LedgerRow) -> ControlFlow<(), bool> + 'a;
 
 /// The conflict of that name.
 ///
@@ -384,7 +388,7 @@ pub fn conflict(
             catalog,
             id,
             kept,
-            &mut |_, _| true,
+            &mut |_, _, _| true,
         ),
         None => Ok(None),
     }
@@ -403,8 +407,21 @@ pub fn conflicts(
     collection: Option<&CollectionName>,
     visit: &mut dyn FnMut(Conflict) -> bool,
 ) -> Result<(), StoreError> {
-    let all = &mut |_: &view::Verdict, _| true;
-    wanted_conflicts(read, catalog, from, after, collection, all, visit)
+    let mut span = Span::default();
+    match after {
+        Some(id) => span.pass(&crate::ledger::position(from, id)),
+        None => span.from = crate::ledger::position(from, ConflictId(0)),
+    }
+    wanted_conflicts(
+        read,
+        catalog,
+        span,
+        &mut |_, row| {
+            ControlFlow::Continue(collection.is_none_or(|name| *name == row.at.collection))
+        },
+        &mut |_, _, _| true,
+        visit,
+    )
 }
 
 /// The same, of which only those are read in full that `wants` takes, by their verdict and when they were resolved: what
@@ -415,43 +432,29 @@ pub fn conflicts(
 pub fn wanted_conflicts(
     read: &dyn Read,
     catalog: &Catalog,
-    from: Timestamp,
-    after: Option<ConflictId>,
-    collection: Option<&CollectionName>,
+    mut span: Span,
+    selects: &mut Selects<'_>,
     wants: &mut Wants<'_>,
     visit: &mut dyn FnMut(Conflict) -> bool,
 ) -> Result<(), StoreError> {
     const ROWS_A_SCAN: usize = 256;
     // Shared by all rows, so that each entry is decoded once.
     let mut state = Transaction::new(read, 0);
-    let to = ledger_row::time_end();
-    let mut start = match after {
-        Some(id) => Bound::Excluded(ledger_row::key(from, id)),
-        None => Bound::Included(ledger_row::time_prefix(from)),
-    };
+    let prefix: &[u8] = &[ledger_row::BY_TIME];
     loop {
-        let mut rows = Vec::new();
-        let bound = start.as_ref().map(Vec::as_slice);
-        read.scan(
-            Family::Ledger,
-            bound,
-            Bound::Excluded(&to),
-            Direction::Forward,
-            &mut |key, value| {
-                rows.push((key.to_vec(), Bytes::copy_from_slice(value)));
-                flow(rows.len() < ROWS_A_SCAN)
-            },
-        )?;
+        let rows = span.read_in(read, Family::Ledger, prefix, ROWS_A_SCAN)?;
         let Some((last, _)) = rows.last() else {
             return Ok(());
         };
-        start = Bound::Excluded(last.clone());
-        for (key, value) in rows {
+        span.pass(last);
+        for (position, value) in rows {
             let kept = ledger_row::decode(value)?;
-            if collection.is_some_and(|c| *c != kept.row.at.collection) {
-                continue;
+            let (_, id) = ledger_row::decode_key(&[prefix, &position[..]].concat())?;
+            match selects(id, &kept.row) {
+                ControlFlow::Break(()) => return Ok(()),
+                ControlFlow::Continue(false) => continue,
+                ControlFlow::Continue(true) => {}
             }
-            let (_, id) = ledger_row::decode_key(&key)?;
             if let Some(conflict) = read_conflict(&mut state, catalog, id, kept, wants)?
                 && !visit(conflict)
             {
@@ -497,7 +500,7 @@ fn read_conflict(
                 .or(is_hidden.then_some(detected))
         }
     };
-    if !wants(&verdict, resolved) {
+    if !wants(&row, &verdict, resolved) {
         return Ok(None);
     }
     let contents = match state

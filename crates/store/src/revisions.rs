@@ -94,6 +94,22 @@ impl Span {
         prefix: &[u8],
         limit: usize,
     ) -> Result<Vec<(Vec<u8>, Bytes)>, StoreError> {
+        self.read_in(read, Family::Meta, prefix, limit)
+    }
+
+    /// Whether a key lies within it.
+    #[must_use]
+    pub fn contains(&self, key: &[u8]) -> bool {
+        self.from.as_slice() <= key && self.to.as_deref().is_none_or(|to| key < to)
+    }
+
+    pub(crate) fn read_in(
+        &self,
+        read: &dyn Read,
+        family: Family,
+        prefix: &[u8],
+        limit: usize,
+    ) -> Result<Vec<(Vec<u8>, Bytes)>, StoreError> {
         let (from, to) = (
             [prefix, &self.from].concat(),
             self.to
@@ -110,7 +126,7 @@ impl Span {
         );
         if from < to && limit > 0 {
             read.scan(
-                Family::Meta,
+                family,
                 Bound::Included(&from),
                 Bound::Excluded(&to),
                 direction,

@@ -10,16 +10,13 @@ use atoll_core::{CollectionName, Key, Path, Timestamp, Version, field};
 use crate::catalog::Catalog;
 use crate::engine::{Direction, Family, Read};
 use crate::error::StoreError;
-use crate::part::{Part, Size};
 use crate::records::index::{self, Index};
+use crate::revisions::Span;
 use crate::transaction::Transaction;
 
 /// Keys that a row names.
 const NAMED_MAX: usize = 100;
-const PART: Size = Size {
-    records: 256,
-    bytes: 1 << 20,
-};
+const ROWS_A_SCAN: usize = 256;
 
 /// A value that breaks a constraint.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -61,7 +58,7 @@ pub fn get(
     Ok(None)
 }
 
-/// Shows the rows of one index in order of detection, behind `(from, after)`, until `visit` answers `false`.
+/// Shows the rows of one index within a span of [positions](crate::ledger::position), until `visit` answers `false`.
 ///
 /// # Errors
 /// When the state cannot be read.
@@ -69,23 +66,22 @@ pub fn of_index(
     read: &dyn Read,
     catalog: &Catalog,
     index: &Index,
-    (from, after): (Timestamp, Option<ConflictId>),
+    mut span: Span,
     visit: &mut dyn FnMut(Violation) -> bool,
 ) -> Result<(), StoreError> {
-    let mut start = index.violation(from, after.unwrap_or(ConflictId(0)));
-    start.extend(after.map(|_| 0));
-    let (prefix, mut next) = (index.violations(), Some(start));
-    while let Some(start) = next {
-        let part = Part::read(read, Family::Meta, &start, &index::end_of(&prefix), PART)?;
-        for (key, record) in part.pairs {
-            let detected = index::decode_time(&key[prefix.len()..])?;
+    let (prefix, mut has_more) = (index.violations(), true);
+    while has_more {
+        let rows = span.read_in(read, Family::Meta, &prefix, ROWS_A_SCAN)?;
+        has_more = rows.len() == ROWS_A_SCAN;
+        for (position, record) in rows {
+            span.pass(&position);
+            let detected = index::decode_time(&position)?;
             if seen(read, catalog, index, detected, &record)?
                 .is_some_and(|violation| !visit(violation))
             {
                 return Ok(());
             }
         }
-        next = part.next.map(Into::into);
     }
     Ok(())
 }

@@ -36,6 +36,9 @@ pub struct StatusWithChores {
     /// Absent unless a collection has a minimum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub escrow: Option<super::EscrowStatus>,
+    /// Absent before version 0.4.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub memory: Option<super::MemoryStatus>,
 }
 
 /// One task of a node.
@@ -69,6 +72,7 @@ impl StatusWithChores {
             slow_sync_seconds: None,
             slow_links: Vec::new(),
             escrow: None,
+            memory: None,
         }
     }
 }

@@ -17,6 +17,7 @@ mod escrow;
 mod expiry;
 mod feed;
 mod headers;
+mod inspection;
 mod keys;
 mod level;
 mod listing;
@@ -59,6 +60,13 @@ pub use escrow::{EscrowStatus, StockStatus};
 pub use expiry::{ExpiresAfter, InvalidExpiry};
 pub use feed::{FeedEvent, FeedLine, FeedQuery, FeedWrite};
 pub use headers::{header, media_type};
+pub use inspection::{
+    CollectionSummary, CollectionTable, ConflictAction, ConflictDetail, ConflictResolution,
+    ConflictSearch, Element, ElementChange, ElementPage, InspectedValue, InspectionFailure,
+    KeyCopies, KeyCopy, KeySummaries, KeySummary, LedgerQuery, MemoryStatus, NodeSummaries,
+    NodeSummary, Partitions, PendingRemoval, PendingRemovals, PlannedResolution, RedisKey,
+    ResolutionPreview,
+};
 pub use keys::{KeyItem, KeyRef, ReadAnswer, ReadItem, ReadQuery, ReadRequest, Sibling, Siblings};
 pub use level::LevelStatus;
 pub use listing::{DeletedKeys, ListPage, ListQuery};

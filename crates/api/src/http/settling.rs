@@ -93,6 +93,12 @@ pub struct Settled {
     /// The `since` of the next page; absent on the last.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
+    /// The entry of one of the writes. Absent for `Revisions`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dot: Option<String>,
+    /// A session that covers the writes, if there were any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub session: Option<String>,
 }
 
 /// A place that is not settled.

@@ -25,14 +25,13 @@ const SESSION: &str = "/v1/access/session";
 const SSO: &str = "/v1/access/session/sso";
 
 impl Route {
-    /// The route's name in metrics and traces. The session routes share one, which limits the number of series.
+    /// The route's name in metrics and traces. Some families of routes share one, which limits the number of series.
     #[must_use]
     pub fn label(&self) -> &'static str {
-        if self.path.starts_with(SESSION) {
-            SESSION
-        } else {
-            self.path
-        }
+        [SESSION, "/v1/inspect", "/v1/admin/partitions"]
+            .into_iter()
+            .find(|family| self.path.starts_with(*family))
+            .unwrap_or(self.path)
     }
 }
 

@@ -6,6 +6,7 @@
 mod access;
 mod backups;
 mod derived;
+mod inspection;
 mod members;
 mod overview;
 mod parameters;
@@ -49,6 +50,7 @@ pub fn document() -> Value {
         "tags": [
             { "name": "data", "description": "Keys and their values." },
             { "name": "conflicts", "description": "The conflict ledger." },
+            { "name": "inspect", "description": "Searches and summaries for the console and the CLI." },
             { "name": "state", "description": "Status of nodes, regions and links." },
             { "name": "admin", "description": "Administrative operations." },
             { "name": "access", "description": "Users and authentication." },

@@ -1,5 +1,6 @@
 //! The table of routes: the node's router and the OpenAPI document are both checked against it.
 
+use super::inspection;
 use super::route::{Answer, AnsweredBy, Content, Matter, Method, Route};
 use crate::http::Reason;
 
@@ -122,7 +123,7 @@ const GET_REASONS: &[Reason] = &[
     Reason::SessionNotReached,
     Reason::NoLeader,
 ];
-const WRITE_REASONS: &[Reason] = &[
+pub(super) const WRITE_REASONS: &[Reason] = &[
     Reason::InvalidKey,
     Reason::InvalidValue,
     Reason::InvalidToken,
@@ -585,6 +586,19 @@ const OTHERS: &[Route] = &[
             "Suggests collection settings that would have prevented the recorded conflicts.",
         )
     },
+    inspection::SEARCH_CONFLICTS,
+    inspection::INSPECT_CONFLICT,
+    inspection::PREVIEW_RESOLUTIONS,
+    inspection::COLLECTIONS,
+    inspection::KEYS,
+    inspection::ELEMENTS,
+    inspection::CHANGE_ELEMENT,
+    inspection::COPIES,
+    inspection::NODES,
+    inspection::REMOVALS,
+    inspection::PARTITIONS,
+    inspection::PARTITION,
+    inspection::HEAL,
     Route {
         matter: Matter::State,
         answered_by: AnsweredBy::Any,
@@ -977,11 +991,15 @@ mod tests {
             "getAccess",
             "getIssuer",
             "getSettings",
+            "healRegion",
             "listBackups",
             "listDifferences",
             "listIssuers",
+            "listPartitions",
+            "listPendingRemovals",
             "listRestores",
             "listUsers",
+            "partitionRegion",
             "patchSettings",
             "pauseLink",
             "previewPolicy",

@@ -40,6 +40,7 @@ pub(crate) fn all() -> Value {
     .chain(super::backups::all())
     .chain(super::access::all())
     .chain(super::settling::all())
+    .chain(super::inspection::all())
     {
         all.insert(name.to_owned(), object(required, optional));
     }
@@ -339,6 +340,7 @@ fn status() -> Shape {
                 )),
             ),
             ("slowSyncSeconds", number()),
+            ("memory", of("MemoryStatus")),
             (
                 "slowLinks",
                 list(&object(

@@ -59,7 +59,7 @@ pub(super) fn all() -> Vec<Shape> {
                 ("places", list(&of("Place"))),
                 ("skipped", list(&skipped)),
             ],
-            vec![("next", text())],
+            vec![("next", text()), ("dot", text()), ("session", text())],
         ),
         (
             "Advice",

@@ -483,6 +483,69 @@ fn of_access() -> [(&'static str, Value); 20] {
     ]
 }
 
+/// A value with every field that a schema describes.
+fn instance(schema: &Value, document: &Value) -> Value {
+    if let Some(target) = schema["$ref"].as_str() {
+        return instance(document.pointer(&target[1..]).unwrap(), document);
+    }
+    match schema["type"].as_str() {
+        Some("object") => {
+            let fields = schema["properties"].as_object().unwrap().iter();
+            Value::Object(
+                fields
+                    .map(|(name, field)| (name.clone(), instance(field, document)))
+                    .collect(),
+            )
+        }
+        Some("array") => json!([instance(&schema["items"], document)]),
+        Some("string") => json!(TIME),
+        Some("boolean") => json!(true),
+        _ => json!(1),
+    }
+}
+
+/// Checks a type against the schema of the same name, and returns that name.
+fn matching_schema<T: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>() -> String {
+    let (name, document) = (
+        std::any::type_name::<T>().rsplit("::").next().unwrap(),
+        document(),
+    );
+    of::<T>(
+        name,
+        &instance(&document["components"]["schemas"][name], &document),
+    );
+    name.to_owned()
+}
+
+fn of_inspection() -> Vec<String> {
+    vec![
+        matching_schema::<ConflictSearch>(),
+        matching_schema::<ConflictDetail>(),
+        matching_schema::<ConflictAction>(),
+        matching_schema::<ConflictResolution>(),
+        matching_schema::<InspectedValue>(),
+        matching_schema::<InspectionFailure>(),
+        matching_schema::<ResolutionPreview>(),
+        matching_schema::<PlannedResolution>(),
+        matching_schema::<CollectionTable>(),
+        matching_schema::<CollectionSummary>(),
+        matching_schema::<KeySummaries>(),
+        matching_schema::<KeySummary>(),
+        matching_schema::<RedisKey>(),
+        matching_schema::<ElementPage>(),
+        matching_schema::<Element>(),
+        matching_schema::<ElementChange>(),
+        matching_schema::<KeyCopies>(),
+        matching_schema::<KeyCopy>(),
+        matching_schema::<NodeSummaries>(),
+        matching_schema::<NodeSummary>(),
+        matching_schema::<MemoryStatus>(),
+        matching_schema::<PendingRemovals>(),
+        matching_schema::<PendingRemoval>(),
+        matching_schema::<Partitions>(),
+    ]
+}
+
 fn of_settling() -> [(&'static str, Value); 5] {
     use atoll_api::http;
     let place = json!({"id": "1", "tag": "2", "key": "a", "field": "/b"});
@@ -499,7 +562,7 @@ fn of_settling() -> [(&'static str, Value); 5] {
         of::<http::Place>("Place", &place),
         of::<http::Settled>(
             "Settled",
-            &json!({"settled": 1, "places": [place], "skipped": [{"key": "a", "field": "/b", "reason": "c"}], "next": "3"}),
+            &json!({"settled": 1, "places": [place], "skipped": [{"key": "a", "field": "/b", "reason": "c"}], "next": "3", "dot": "a:1", "session": "x"}),
         ),
         of::<atoll_api::advice::Advice>("Advice", &json!({"collections": [advice], "next": "3"})),
     ]
@@ -653,6 +716,7 @@ fn every_shape_is_on_the_wire_as_promised() {
         "verifiedSequence": 7,
         "stock": [{"collection": "tickets", "negative": 0, "stranded": 2, "unreachable": ["ap"]}],
     })));
+    whole.memory = Some(MemoryStatus::default());
     check("Status", &whole);
     let key = KeyRef {
         collection: "pages".into(),
@@ -737,7 +801,8 @@ fn every_shape_is_on_the_wire_as_promised() {
         .keys()
         .cloned()
         .collect();
-    let sampled: BTreeSet<String> = shown.as_object().unwrap().keys().cloned().collect();
+    let mut sampled: BTreeSet<String> = shown.as_object().unwrap().keys().cloned().collect();
+    sampled.extend(of_inspection());
     let unsampled: Vec<_> = described.difference(&sampled).collect();
     assert_eq!(
         unsampled,

@@ -2,8 +2,14 @@
 
 use std::time::Duration;
 
-use atoll_api::http::{Conflict, ConflictList, ConflictQuery, ConflictVersion, RawJson};
+use atoll_api::http::{
+    Conflict, ConflictList, ConflictQuery, ConflictResolution, ConflictVersion, LedgerQuery,
+    RawJson, Reason,
+};
+use atoll_api::manifest::Moment;
 use atoll_client::Client;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use clap::{ArgGroup, Args, Subcommand};
 
 use crate::failure::Failure;
@@ -25,7 +31,7 @@ pub(crate) struct ConflictsCommand {
 
 #[derive(Subcommand, Debug)]
 enum Order {
-    /// List conflicts, oldest first
+    /// List conflicts, oldest first by default
     List(List),
     /// Show a conflict, including the losing values
     Show {
@@ -34,7 +40,7 @@ enum Order {
     },
     /// Resolve a conflict by replacing all versions with one value
     Resolve(Resolve),
-    /// Resolve the open conflicts of a collection in bulk
+    /// Resolve conflicts in bulk, or override the decisions of a policy
     Settle(super::settle::SettleCommand),
 }
 
@@ -52,6 +58,15 @@ struct List {
     /// Show only conflicts detected after this time, or after the `next` cursor of the previous page
     #[arg(long, value_name = "TIME")]
     since: Option<String>,
+    /// Show only conflicts detected before this time
+    #[arg(long, value_name = "TIME")]
+    until: Option<String>,
+    /// Show only conflicts whose key or field contains this text
+    #[arg(long, value_name = "TEXT")]
+    search: Option<String>,
+    /// Show the newest conflicts first
+    #[arg(long)]
+    newest: bool,
     /// Maximum number of conflicts
     #[arg(long, value_name = "NUMBER", default_value = "50", value_parser = clap::value_parser!(u16).range(1..=10_000))]
     limit: u16,
@@ -80,13 +95,35 @@ struct Resolve {
     replace: bool,
 }
 
+#[derive(serde::Serialize)]
+struct Shown {
+    #[serde(flatten)]
+    conflict: Conflict,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    resolution: Option<ConflictResolution>,
+}
+
 impl ConflictsCommand {
     pub(crate) async fn run(self, target: &TargetArguments) -> Result<(), Failure> {
         match self.order {
             Order::List(list) => list.run(target).await,
             Order::Show { id } => {
-                let conflict = target.client().await?.conflict(&id).await?;
-                output::show(target.format(), &conflict, detail)
+                let client = target.client().await?;
+                let conflict = client.conflict(&id).await?;
+                let resolution = match conflict.resolved {
+                    Some(_) => ledger::inspect(&client, &id)
+                        .await?
+                        .and_then(|it| it.resolution),
+                    None => None,
+                };
+                output::show(
+                    target.format(),
+                    &Shown {
+                        conflict,
+                        resolution,
+                    },
+                    detail,
+                )
             }
             Order::Settle(settle) => settle.run(target).await,
             Order::Resolve(resolve) => resolve.run(target).await,
@@ -96,25 +133,60 @@ impl ConflictsCommand {
 
 impl List {
     async fn run(self, target: &TargetArguments) -> Result<(), Failure> {
-        let mut query = ConflictQuery {
-            collection: self.collection,
-            kind: self.kind,
-            state: self.state,
-            since: self.since,
-            limit: Some(usize::from(self.limit)),
-        };
-        let client = target.client().await?;
-        let mut list = client.conflicts(&query).await?;
-        // Rows that a function has resolved may leave a page empty.
+        let (client, mut query) = (target.client().await?, LedgerQuery::default());
+        (query.collection, query.kind, query.state) = (self.collection, self.kind, self.state);
+        (query.since, query.to, query.search) = (self.since, self.until, self.search);
+        query.order = (!self.newest).then(|| "oldest".to_owned());
+        query.values = Some(true);
+        query.limit = Some(usize::from(self.limit));
+        // A cursor replaces `since`, but a time still bounds the following pages.
+        query.from = query
+            .since
+            .clone()
+            .filter(|since| since.parse::<Moment>().is_ok());
+        let (mut list, is_restricted) = page(&client, &query).await?;
         while list.conflicts.is_empty() && list.next.is_some() {
             query.since = list.next;
-            list = client.conflicts(&query).await?;
+            list = page(&client, &query).await?.0;
         }
-        output::show(target.format(), &list, listed)?;
+        output::show(target.format(), &list, |list| listed(list, is_restricted))?;
         if target.format() == output::Format::Table {
             Box::pin(note_repairs(&client)).await;
         }
         Ok(())
+    }
+}
+
+/// A page, and whether permissions could hide rows. Servers before 0.4.0 can only list.
+async fn page(client: &Client, query: &LedgerQuery) -> Result<(ConflictList, bool), Failure> {
+    let is_plain = query.order.is_some() && query.to.is_none() && query.search.is_none();
+    match client.search_conflicts(query).await {
+        Ok(found) => Ok((
+            ConflictList {
+                conflicts: found.conflicts,
+                next: found.next,
+            },
+            found.restricted,
+        )),
+        Err(error) if is_plain && error.reason() == Some(Reason::NotFound) => {
+            let LedgerQuery {
+                collection,
+                kind,
+                state,
+                since,
+                limit,
+                ..
+            } = query.clone();
+            let plain = ConflictQuery {
+                collection,
+                kind,
+                state,
+                since,
+                limit,
+            };
+            Ok((client.conflicts(&plain).await?, false))
+        }
+        Err(error) => Err(error.into()),
     }
 }
 
@@ -163,7 +235,10 @@ impl Resolve {
     }
 }
 
-fn listed(list: &ConflictList) -> String {
+fn listed(list: &ConflictList, is_restricted: bool) -> String {
+    if list.conflicts.is_empty() && is_restricted {
+        return "No conflicts among the keys that you have permission to read.".to_owned();
+    }
     if list.conflicts.is_empty() {
         return "No conflicts.".to_owned();
     }
@@ -217,7 +292,12 @@ fn row(conflict: &Conflict) -> [String; 8] {
     ]
 }
 
-fn detail(conflict: &Conflict) -> String {
+fn detail(
+    Shown {
+        conflict,
+        resolution,
+    }: &Shown,
+) -> String {
     let mut lines = vec![
         format!(
             "{} in {}, key {}",
@@ -233,6 +313,24 @@ fn detail(conflict: &Conflict) -> String {
             conflict.resolved.as_deref().unwrap_or("not yet")
         ),
     ];
+    if let Some(resolution) = resolution {
+        lines.push(format!(
+            "by        a {} at {}",
+            resolution.by, resolution.time
+        ));
+        lines.extend(
+            resolution
+                .user
+                .iter()
+                .map(|user| format!("user      {user}")),
+        );
+        lines.extend(
+            resolution
+                .result
+                .iter()
+                .map(|value| format!("result    {}", ledger::excerpt(value))),
+        );
+    }
     if let Some(field) = &conflict.field {
         lines.insert(1, format!("field     {field}"));
     }
@@ -265,9 +363,12 @@ fn version_row(version: &ConflictVersion) -> [String; 5] {
     let value = match (&version.value, &version.value_base64) {
         _ if version.deleted => "(deleted)".to_owned(),
         (Some(value), _) => wording::short(value.get(), 400),
-        (None, Some(_)) => {
+        (None, Some(encoded)) => {
             let media_type = version.media_type.as_deref().unwrap_or("bytes");
-            format!("({media_type}; use -o json to see the value)")
+            match STANDARD.decode(encoded).map(String::from_utf8) {
+                Ok(Ok(text)) if media_type.starts_with("text/") => wording::short(&text, 400),
+                _ => format!("({media_type}; use -o json to see the value)"),
+            }
         }
         (None, None) => "(no longer retained)".to_owned(),
     };

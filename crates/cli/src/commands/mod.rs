@@ -5,6 +5,7 @@ pub(crate) mod advise;
 pub(crate) mod backup;
 pub(crate) mod bench;
 pub(crate) mod changes;
+pub(crate) mod collections;
 pub(crate) mod completion;
 pub(crate) mod conditions;
 pub(crate) mod conflicts;
@@ -89,11 +90,12 @@ pub(crate) async fn run_on(command: StoreCommand, target: &TargetArguments) -> R
         StoreCommand::Region(command) => command.run(target).await,
         StoreCommand::Topology(command) => command.run(target).await,
         StoreCommand::Links(command) => command.run(target).await,
-        StoreCommand::Conflicts(command) => command.run(target).await,
+        StoreCommand::Conflicts(command) => Box::pin(command.run(target)).await,
         StoreCommand::Verify(command) => command.run(target).await,
         StoreCommand::Differences => differences::run(target).await,
         StoreCommand::Settings(command) => command.run(target).await,
         StoreCommand::Access(command) => Box::pin(command.run(target)).await,
+        StoreCommand::Collections(command) => command.run(target).await,
         StoreCommand::Advise(command) => command.run(target).await,
         StoreCommand::Console(command) => Box::pin(command.run(target)).await,
         StoreCommand::User(command) => Box::pin(command.run(target)).await,

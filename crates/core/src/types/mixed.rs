@@ -11,6 +11,7 @@ mod element;
 mod fault;
 pub mod glob;
 pub mod index;
+pub mod inspect;
 mod key;
 pub mod names;
 pub mod numbers;

@@ -226,6 +226,7 @@ fn any_entry() -> impl Strategy<Value = Entry> {
                     generated: None,
                     drops: None,
                     agrees: None,
+                    resolver: None,
                 }
             },
         )
@@ -402,6 +403,7 @@ fn small_entry(seq: u64) -> Entry {
         generated: None,
         drops: None,
         agrees: None,
+        resolver: None,
     }
 }
 
@@ -746,6 +748,7 @@ fn golden_entry() -> Entry {
         generated: None,
         drops: None,
         agrees: None,
+        resolver: None,
     }
 }
 

@@ -8,10 +8,12 @@
 //! | [`signing_in`] | verifies credentials |
 //! | [`sessions`] | starts and ends login sessions |
 //! | [`users`] | shows and changes users and issuers |
+//! | [`removals`] | lists the removals that some region lacks |
 //! | [`upkeep`] | fetches keys, and deletes tokens that have ended |
 
 mod baselines;
 mod checks;
+mod removals;
 mod sessions;
 mod signing_in;
 mod upkeep;

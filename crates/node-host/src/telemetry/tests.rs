@@ -10,7 +10,7 @@ use super::*;
 use crate::traffic::{Flow, Purpose, Traffic};
 
 /// Of one node, at ten regions and twenty collections.
-const SERIES_MAX: usize = 5250;
+const SERIES_MAX: usize = 5400;
 
 fn whose() -> Whose {
     Whose {

@@ -37,6 +37,8 @@ pub struct CallPb {
     pub(super) within_ms: u64,
     #[prost(bool, tag = "9")]
     wants_overview: bool,
+    #[prost(bytes = "bytes", optional, tag = "14")]
+    read: Option<Bytes>,
 }
 
 /// What the target is asked for.
@@ -48,6 +50,8 @@ pub enum Payload {
     Vector,
     /// Its part of the store's overview.
     Overview,
+    /// Its copy of a key. An older version responds with its vector instead.
+    Read(Bytes),
 }
 
 impl CallPb {
@@ -56,9 +60,13 @@ impl CallPb {
             target: target.to_string(),
             relays: relays.iter().map(ToString::to_string).collect(),
             wants_overview: matches!(payload, Payload::Overview),
+            read: match &payload {
+                Payload::Read(read) => Some(read.clone()),
+                Payload::Write(_) | Payload::Vector | Payload::Overview => None,
+            },
             write: match payload {
                 Payload::Write(write) => Some(write),
-                Payload::Vector | Payload::Overview => None,
+                Payload::Vector | Payload::Overview | Payload::Read(_) => None,
             },
             ..CallPb::default()
         }
@@ -75,7 +83,7 @@ impl CallPb {
         is_target.then_some(match self.write {
             Some(write) => Payload::Write(write),
             None if self.wants_overview => Payload::Overview,
-            None => Payload::Vector,
+            None => self.read.map_or(Payload::Vector, Payload::Read),
         })
     }
 

@@ -7,7 +7,7 @@ use atoll_api::http::{ConstraintStatus, RulesStatus};
 use atoll_api::manifest::DeclaredCollection;
 use atoll_core::constraint::Constraint;
 use atoll_core::field::Field;
-use atoll_core::{CollectionSpec, MemberState, RegionName};
+use atoll_core::{CollectionName, CollectionSpec, MemberState, RegionName};
 use atoll_store::{Catalog, StoreError, violations};
 
 use crate::majority::Consensus;
@@ -15,12 +15,14 @@ use crate::node::LocalRegion;
 use crate::raft_node::readings;
 
 impl LocalRegion {
-    /// Counts the rows of broken constraints anew, and answers with their sum.
-    pub(crate) fn count_violations(&self) -> Result<u64, StoreError> {
+    /// Counts the rows of broken constraints anew, and answers with their sum for each collection.
+    pub(crate) fn count_violations(&self) -> Result<BTreeMap<CollectionName, u64>, StoreError> {
+        let mut sums = BTreeMap::<CollectionName, u64>::new();
         let (catalog, mut counts) = (self.catalog(), BTreeMap::new());
         for index in &catalog.indexes {
             self.raft.engine.snapshot(|read| {
                 violations::of_index(read, &catalog, index, Default::default(), &mut |row| {
+                    *sums.entry(row.collection.clone()).or_default() += 1;
                     *counts
                         .entry((row.collection, row.path, row.constraint))
                         .or_default() += 1;
@@ -28,9 +30,8 @@ impl LocalRegion {
                 })
             })?;
         }
-        let sum = counts.values().sum();
         *self.broken.lock().unwrap_or_else(PoisonError::into_inner) = counts;
-        Ok(sum)
+        Ok(sums)
     }
 
     pub(crate) fn rules_status(

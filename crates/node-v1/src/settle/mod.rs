@@ -3,7 +3,10 @@
 //! [`question`] reads what stands in a row's place, and [`writes`] makes writes of an answer. Each place is a write of its own,
 //! on the condition that its key is as it was read, so one that has changed or is refused keeps no other from being settled.
 
+pub(crate) mod detail;
+pub(crate) mod preview;
 mod question;
+mod target;
 mod writes;
 
 use std::collections::BTreeMap;
@@ -16,11 +19,13 @@ use atoll_api::http::{
     LIMIT_MAX, Place, REQUEST_BYTES_MAX, Reason, SettleRequest, Settled, Skipped, VALUE_BYTES_MAX,
 };
 use atoll_core::permission::Verb;
+use atoll_core::token::TokenKind;
+use atoll_core::{Dot, Level};
 use atoll_node_data::Write;
 use atoll_node_http::bounds::JSON_DEPTH_MAX;
 use atoll_node_http::{Refused, body, json, path};
 
-use self::question::Standing;
+use self::question::{RECORDED, Scope, Standing};
 use self::writes::Choice;
 use super::conflicts::{self, ConflictQuery};
 use super::head::Head;
@@ -29,6 +34,8 @@ use super::{Answer, V1, ledger_row, reply, session};
 
 /// Keys that are written at once, and so share a sync.
 const AT_ONCE: usize = 64;
+/// For a place whose key keeps changing in other fields.
+const ATTEMPTS: usize = 3;
 const CHANGED: &str = "the conflict has changed since it was read";
 
 pub(super) async fn get_question(http: V1, Path(id): Path<String>, request: Request) -> Answer {
@@ -41,7 +48,7 @@ pub(super) async fn get_question(http: V1, Path(id): Path<String>, request: Requ
     .await?;
     reply::json(
         StatusCode::OK,
-        &Standing::read(&http, &id).await?.question(),
+        &Standing::read(&http, &id, Scope::Current).await?.question(),
     )
 }
 
@@ -50,17 +57,7 @@ pub(super) async fn settle(http: V1, request: Request) -> Answer {
     let head = Head::read(http.node().identity().store, &parts.headers)?;
     query::none(&parts.uri)?;
     head.media.json_only()?;
-    if head.if_match.is_some()
-        || head.if_none_match.is_some()
-        || head.context.is_some()
-        || head.expiry.is_some()
-        || head.idempotency.is_some()
-    {
-        return Err(Refused::new(
-            Reason::InvalidHeader,
-            "conflict resolution does not accept condition, context, expiry or idempotency headers; remove the header",
-        ));
-    }
+    check_unconditional(&head, "conflict resolution")?;
     let body = body::read_json(
         &http,
         &head.media,
@@ -81,11 +78,20 @@ pub(super) async fn settle(http: V1, request: Request) -> Answer {
     for place in places {
         by_key.entry(place.key.clone()).or_default().push(place);
     }
+    let mut like = head.write(Vec::new());
+    if http.node().catalog().level >= Level::RESOLVERS {
+        let user = http
+            .data()
+            .standing()
+            .ok()
+            .and_then(|caller| caller.principal());
+        like.request.resolver = Some(user.unwrap_or_default().into());
+    }
     let settling = Settling {
         http: &http,
         asked: &asked,
         choice,
-        like: head.write(Vec::new()),
+        like,
     };
     let each = Vec::from_iter(
         by_key
@@ -95,14 +101,35 @@ pub(super) async fn settle(http: V1, request: Request) -> Answer {
     let outcomes: Vec<_> = stream::iter(each).buffered(AT_ONCE).try_collect().await?;
     for outcome in outcomes.into_iter().flatten() {
         match outcome {
-            Ok(place) if asked.dry_run => answer.places.push(place),
-            Ok(_) => answer.settled += 1,
+            Ok((place, _)) if asked.dry_run => answer.places.push(place),
+            Ok((_, dot)) => {
+                answer.settled += 1;
+                answer.dot = dot.as_ref().map(Dot::to_string).or(answer.dot);
+            }
             Err(skipped) => answer.skipped.push(skipped),
         }
     }
+    answer.session = (answer.settled > 0)
+        .then(|| session::token(&http, TokenKind::Session, &http.node().vector()));
     let mut response = reply::json(StatusCode::OK, &answer)?;
     reply::saw(&http, &mut response, &http.node().vector());
     Ok(response)
+}
+
+/// For writes that are conditional on a tag in their body.
+pub(crate) fn check_unconditional(head: &Head, what: &str) -> Result<(), Refused> {
+    if head.if_match.is_some()
+        || head.if_none_match.is_some()
+        || head.context.is_some()
+        || head.expiry.is_some()
+        || head.idempotency.is_some()
+    {
+        let detail = format!(
+            "{what} does not accept condition, context, expiry or idempotency headers; remove the header"
+        );
+        return Err(Refused::new(Reason::InvalidHeader, detail));
+    }
+    Ok(())
 }
 
 fn choice(asked: &SettleRequest) -> Result<Choice, Refused> {
@@ -200,6 +227,8 @@ async fn open_places(
         .collect())
 }
 
+type Outcome = Result<(Place, Option<Dot>), Skipped>;
+
 struct Settling<'a> {
     http: &'a V1,
     asked: &'a SettleRequest,
@@ -209,11 +238,18 @@ struct Settling<'a> {
 
 impl Settling<'_> {
     /// The places of one key, one after the other. What may have been written is no skip, and ends the request.
-    async fn key(&self, places: Vec<Place>) -> Result<Vec<Result<Place, Skipped>>, Refused> {
+    async fn key(&self, places: Vec<Place>) -> Result<Vec<Outcome>, Refused> {
         let mut outcomes = Vec::new();
         for mut place in places {
-            outcomes.push(match self.place(&mut place).await {
-                Ok(()) => Ok(place),
+            let mut outcome = Ok(None);
+            for _ in 0..ATTEMPTS {
+                outcome = Box::pin(self.place(&mut place)).await;
+                if !matches!(&outcome, Err(Refused(problem)) if problem.status == 412) {
+                    break;
+                }
+            }
+            outcomes.push(match outcome {
+                Ok(dot) => Ok((place, dot)),
                 Err(refused) if refused.0.status >= 500 => return Err(refused),
                 Err(refused) => {
                     let reason = if refused.0.status == 412 {
@@ -232,8 +268,13 @@ impl Settling<'_> {
         Ok(outcomes)
     }
 
-    async fn place(&self, place: &mut Place) -> Result<(), Refused> {
-        let standing = Standing::read(self.http, &place.id).await?;
+    async fn place(&self, place: &mut Place) -> Result<Option<Dot>, Refused> {
+        let scope = if place.tag.starts_with(RECORDED) {
+            Scope::Recorded
+        } else {
+            Scope::Current
+        };
+        let standing = Standing::read(self.http, &place.id, scope).await?;
         (place.key, place.field) = (standing.shown.key.clone(), standing.shown.field.clone());
         if standing.shown.collection != self.asked.collection {
             return Err(invalid("the conflict belongs to another collection"));
@@ -244,7 +285,7 @@ impl Settling<'_> {
         place.tag = tag.ok_or_else(|| Refused::new(Reason::PreconditionFailed, CHANGED))?;
         let plan = writes::plan(self.http, &standing, &self.choice).await?;
         match self.asked.dry_run {
-            true => Ok(()),
+            true => Ok(None),
             false => plan.write(self.http, &self.like).await,
         }
     }

@@ -4,12 +4,25 @@ use atoll_api::http::{Conflict, Question, RawJson, Reason};
 use atoll_api::merge::{self, Json, Merged};
 use atoll_core::expiry::{self, Expiry};
 use atoll_core::intent::{Action, Intent, Precondition};
-use atoll_core::{CollectionName, Content, Key, UpdateDelete, Version, types, view};
+use atoll_core::{CollectionName, Content, Key, types, view};
 use atoll_node_data::{Found, Row, Versions, Wanted};
 use atoll_node_http::Refused;
 
+use super::target::{self, SlotState, Target};
 use crate::query::invalid;
 use crate::{V1, conflicts, ledger_row};
+
+/// Starts the tags of [`Scope::Recorded`]. Other tags are hexadecimal.
+pub(super) const RECORDED: &str = "r";
+
+/// Which versions there are to choose from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Scope {
+    /// Those that are stored now, as long as they disagree.
+    Current,
+    /// The row's own two, whatever has been written since.
+    Recorded,
+}
 
 pub(super) struct Standing {
     pub(super) row: Row,
@@ -21,10 +34,9 @@ pub(super) struct Standing {
 
 pub(super) struct Contest {
     /// In the order of `shown`.
-    pub(super) contents: Vec<Content>,
-    pub(super) unchanged: Intent,
-    /// A write of a field would also decide that the key stays.
-    pub(super) waits_for_key: bool,
+    pub(super) contents: Vec<Option<Content>>,
+    pub(super) scope: Scope,
+    pub(super) slot: SlotState,
 }
 
 /// An intent that has seen a key, holds only while that is unchanged, and keeps its expiry. It is yet to get its action.
@@ -67,7 +79,7 @@ pub(super) async fn read_key<T: Send + 'static>(
 }
 
 impl Standing {
-    pub(super) async fn read(http: &V1, id: &str) -> Result<Standing, Refused> {
+    pub(super) async fn read(http: &V1, id: &str, scope: Scope) -> Result<Standing, Refused> {
         let id = conflicts::id(id)
             .ok_or_else(|| invalid("a conflict id must be 32 hexadecimal digits"))?;
         let gone = || {
@@ -77,9 +89,9 @@ impl Standing {
             )
         };
         let row = http.data().conflict(id).await?.0.ok_or_else(gone)?;
-        let (mut shown, mut contest) = (ledger_row::shown(&http.node().catalog(), &row), None);
+        let (mut shown, mut contest) = (ledger_row::readable(&http.node().catalog(), &row), None);
         if let Row::Versions(versions) = &row {
-            contest = contest_of(http, versions, &mut shown).await?;
+            contest = Box::pin(contest_of(http, versions, scope, &mut shown)).await?;
         }
         Ok(Standing {
             row,
@@ -93,12 +105,24 @@ impl Standing {
         let is_open =
             self.contest.is_some() || matches!(self.row, Row::Broken(_) | Row::Branches(_));
         let dots = Vec::from_iter(self.shown.versions.iter().map(|version| &*version.dot));
-        is_open.then(|| {
-            format!(
-                "{:032x}",
-                twox_hash::XxHash3_128::oneshot(dots.join(" ").as_bytes())
-            )
-        })
+        let (mut prefix, mut state) = ("", dots.join(" ").into_bytes());
+        if let Some(Contest { scope, slot, .. }) = &self.contest {
+            if *scope == Scope::Recorded {
+                prefix = RECORDED;
+                state.extend(
+                    slot.versions
+                        .iter()
+                        .flat_map(|one| one.dot.to_string().into_bytes()),
+                );
+            }
+            // An increment changes a Redis value without a new version.
+            if let Some(current) = &slot.current
+                && (*scope == Scope::Recorded || matches!(slot.target, Target::Redis(..)))
+            {
+                state.extend_from_slice(&current.data);
+            }
+        }
+        is_open.then(|| format!("{prefix}{:032x}", twox_hash::XxHash3_128::oneshot(&state)))
     }
 
     /// The places of the versions, the latest last.
@@ -136,7 +160,7 @@ impl Standing {
         ))
     }
 
-    pub(super) fn question(self) -> Question {
+    pub(super) fn question(&self) -> Question {
         let tag = self.tag();
         let Merged {
             value,
@@ -145,7 +169,7 @@ impl Standing {
         Question {
             suggestion: value.and_then(|value| RawJson::from_string(value.to_string()).ok()),
             both_changed: both_changed.into_iter().collect(),
-            conflict: self.shown,
+            conflict: self.shown.clone(),
             tag,
         }
     }
@@ -162,60 +186,57 @@ pub(super) fn body_of(mut document: Json) -> Json {
 async fn contest_of(
     http: &V1,
     versions: &Versions,
+    scope: Scope,
     shown: &mut Conflict,
 ) -> Result<Option<Contest>, Refused> {
     let (row, catalog) = (&versions.conflict.row, http.node().catalog());
     if !catalog.collections.contains_key(&row.at.collection) {
         return Ok(None);
     }
-    let path = row.at.path.clone();
-    let (standing, mut contest) =
-        read_key(http, &row.at.collection, &row.at.key, move |found, key| {
-            let slot = found.slots.iter().find(|(at, _)| *at == path);
-            let is_deleted = |version: &Version| version.content == Content::Tombstone;
-            let is_torn = found.slots.iter().any(|(at, slot)| {
-                at.is_root() && slot.visible().count() > 1 && slot.visible().any(is_deleted)
-            });
-            let waits_for_key = !path.is_root()
-                && is_torn
-                && found.lens.spec.update_delete != UpdateDelete::UpdateWins;
-            let standing = Vec::from_iter(
-                slot.into_iter()
-                    .flat_map(|(_, slot)| slot.visible().cloned()),
-            );
-            (
-                standing,
-                Contest {
-                    contents: Vec::new(),
-                    unchanged: unchanged(found, key),
-                    waits_for_key,
-                },
-            )
-        })
-        .await?;
+    let mut slot = target::read(http, &row.at).await?;
+    if let Some(Ok(Some(merged))) = &versions.merged {
+        slot.current = Some(merged.clone());
+    }
+    if scope == Scope::Recorded {
+        let contents = versions.conflict.contents.to_vec();
+        return Ok(Some(Contest {
+            contents,
+            scope,
+            slot,
+        }));
+    }
     let own = [row.first.dot, row.second.dot];
     // A later conflict in the same place is not this row's.
-    if standing.len() < 2
-        || (shown.resolved.is_some() && standing.iter().all(|version| !own.contains(&version.dot)))
-    {
+    let is_obsolete = slot.is_hidden
+        || slot
+            .versions
+            .iter()
+            .all(|version| !own.contains(&version.dot));
+    if slot.versions.len() < 2 || (shown.resolved.is_some() && is_obsolete) {
         return Ok(None);
     }
-    let of_row = std::mem::take(&mut shown.versions);
-    for version in standing {
+    let (of_row, mut contents) = (std::mem::take(&mut shown.versions), Vec::new());
+    for version in &slot.versions {
         // The row knows which fields the writer of a Document has named.
         let at = own.iter().position(|dot| *dot == version.dot);
         let content = at
             .and_then(|at| versions.conflict.contents[at].clone())
             .unwrap_or_else(|| version.content.clone());
         let wins = at.and_then(|at| of_row[at].wins);
-        shown.versions.push(ledger_row::version(
+        let mut one = ledger_row::version(
             &catalog.regions,
             version.dot,
             version.written(),
             Some(&content),
             wins,
-        ));
-        contest.contents.push(content);
+        );
+        ledger_row::add_text(&mut one, &row.at.path, Some(&content));
+        shown.versions.push(one);
+        contents.push(Some(content));
     }
-    Ok(Some(contest))
+    Ok(Some(Contest {
+        contents,
+        scope,
+        slot,
+    }))
 }

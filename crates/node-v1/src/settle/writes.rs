@@ -3,17 +3,22 @@
 use atoll_api::http::Reason;
 use atoll_api::merge::Json;
 use atoll_core::constraint::Constraint;
+use atoll_core::content::Class;
 use atoll_core::intent::{Action, Intent, Precondition};
 use atoll_core::permission::Verb;
 use atoll_core::revisions::{Answer, Body, Edit, keys};
-use atoll_core::{Content, DataType, Value};
+use atoll_core::state::{LedgerRow, SlotName};
+use atoll_core::types::mixed::inspect::{self, Assignment};
+use atoll_core::types::mixed::{self, Kind, names};
+use atoll_core::{CollectionName, Content, DataType, Dot, Path, Value};
 use atoll_node_data::{Batch, Database, Row, Write, lens};
 use atoll_node_http::{Refused, path};
 use atoll_store::revisions::conflicts::Branches;
 use atoll_store::violations::Violation;
 
 use super::CHANGED;
-use super::question::{Contest, Standing, body_of, read_key, unchanged};
+use super::question::{Contest, Scope, Standing, body_of, read_key, unchanged};
+use super::target::{KeyState, Target, member_mut};
 use crate::V1;
 use crate::query::invalid;
 
@@ -27,7 +32,7 @@ pub(super) enum Choice {
 }
 
 /// A choice, for one place.
-enum Chosen {
+pub(super) enum Chosen {
     Version(usize),
     Value(Value),
     Nothing,
@@ -36,6 +41,7 @@ enum Chosen {
 pub(super) enum Plan {
     /// One after the other: their keys may have different homes.
     Keys(Vec<Intent>),
+    Redis(mixed::Batch),
     Revisions {
         database: Database,
         id: String,
@@ -48,8 +54,21 @@ pub(super) async fn plan(http: &V1, standing: &Standing, choice: &Choice) -> Res
     let mut intents = match (&standing.row, &standing.contest) {
         (Row::Branches(branches), _) => return of_branches(http, branches, chosen).await,
         (Row::Broken(violation), _) => of_constraint(http, violation, chosen).await?,
-        (_, Some(contest)) => vec![of_versions(http, standing, contest, chosen)?],
-        (_, None) => return Err(invalid(CHANGED)),
+        (Row::Versions(versions), Some(contest)) => {
+            let row = &versions.conflict.row;
+            match &contest.slot.target {
+                Target::Key(key) => vec![of_versions(http, standing, row, contest, key, chosen)?],
+                Target::Redis(kind, seen) => {
+                    let assignment = of_element(&row.at, *kind, contest, chosen)?;
+                    let batch = http
+                        .data()
+                        .plan_assignment(row.at.at(Path::root()), seen, &assignment)
+                        .await?;
+                    return Ok(Plan::Redis(batch));
+                }
+            }
+        }
+        (Row::Versions(_) | Row::Dropped(..), _) => return Err(invalid(CHANGED)),
     };
     for intent in &mut intents {
         http.data()
@@ -64,7 +83,7 @@ pub(super) async fn plan(http: &V1, standing: &Standing, choice: &Choice) -> Res
     Ok(Plan::Keys(intents))
 }
 
-fn choose(standing: &Standing, choice: &Choice) -> Result<Chosen, Refused> {
+pub(super) fn choose(standing: &Standing, choice: &Choice) -> Result<Chosen, Refused> {
     let versions = &standing.shown.versions;
     match choice {
         Choice::Delete => Ok(Chosen::Nothing),
@@ -126,32 +145,137 @@ fn patch(field: &str, value: Json) -> Action {
     Action::Patch(value.at(field).to_string().into())
 }
 
-fn null() -> Json {
+pub(super) fn null() -> Json {
     Json::Word("null".to_owned())
+}
+
+/// `None` for a delete.
+fn value_of(contest: &Contest, chosen: Chosen) -> Result<Option<Value>, Refused> {
+    Ok(match chosen {
+        Chosen::Version(at) => match &contest.contents[at] {
+            Some(Content::Value(value)) => Some(value.clone()),
+            Some(Content::Object) => Some(Value::json("{}")),
+            Some(Content::Tombstone) => None,
+            None => return Err(invalid("the value of this version is no longer retained")),
+        },
+        Chosen::Value(value) => Some(value),
+        Chosen::Nothing => None,
+    })
+}
+
+fn of_element(
+    at: &SlotName,
+    kind: Kind,
+    contest: &Contest,
+    chosen: Chosen,
+) -> Result<Assignment, Refused> {
+    let is_stored = matches!(chosen, Chosen::Version(_));
+    let split = |stored: &Value| inspect::split(&at.path, &stored.data);
+    // A long name is stored only with a value.
+    let name = contest
+        .contents
+        .iter()
+        .flatten()
+        .find_map(|content| match content {
+            Content::Value(stored) => split(stored),
+            Content::Object | Content::Tombstone => None,
+        });
+    let (name, _) =
+        name.ok_or_else(|| invalid("all versions are deletes, so there is nothing to choose"))?;
+    let value = match value_of(contest, chosen)? {
+        None => None,
+        Some(stored) if is_stored => Some(split(&stored).ok_or_else(|| invalid(CHANGED))?.1),
+        Some(given) => Some(match json_of(&given)? {
+            Json::Text(text) => names::bytes(&text),
+            Json::Word(number) if number.parse::<f64>().is_ok() => number.into(),
+            _ => return Err(invalid("a Redis value must be a JSON string or number")),
+        }),
+    };
+    Ok(Assignment { kind, name, value })
+}
+
+/// Writes one part of a Document, and resolves no conflict of another field.
+fn set_field(
+    path: &Path,
+    contest: &Contest,
+    key: &KeyState,
+    mut value: Json,
+    is_new: bool,
+) -> Result<Action, Refused> {
+    // A merge patch cannot store `null`.
+    if value == null() || (is_new && has_null(&value)) {
+        let needs_put =
+            || invalid("storing null rewrites the Document; resolve its other conflicts first");
+        let mut document = json_of(key.replaceable.as_ref().ok_or_else(needs_put)?)?;
+        *member_mut(&mut document, path).ok_or_else(needs_put)? = value;
+        return Ok(Action::Put(Value::json(document.to_string())));
+    }
+    omit_nulls(&mut value);
+    if let Some(current) = contest.slot.current.as_ref().filter(|_| is_new) {
+        remove_others(&mut value, &json_of(current)?);
+    }
+    Ok(patch(&path.pointer(), value))
+}
+
+fn has_null(value: &Json) -> bool {
+    *value == null() || matches!(value, Json::Object(members) if members.values().any(has_null))
+}
+
+/// Keeps a merge patch from removing the members that a version has stored as `null`.
+fn omit_nulls(value: &mut Json) {
+    if let Json::Object(members) = value {
+        members.retain(|_, member| *member != null());
+        members.values_mut().for_each(omit_nulls);
+    }
+}
+
+/// Makes a merge patch remove the members of `current` that it does not have.
+fn remove_others(wanted: &mut Json, current: &Json) {
+    if let (Json::Object(wanted), Json::Object(current)) = (wanted, current) {
+        for (name, old) in current {
+            remove_others(wanted.entry(name.clone()).or_insert_with(null), old);
+        }
+    }
+}
+
+/// Apply would reject this, too, but a preview has to know in advance.
+fn check_removable(http: &V1, collection: &CollectionName, path: &Path) -> Result<(), Refused> {
+    let catalog = http.node().catalog();
+    let fields = &lens(&catalog, collection)?.spec.rules.fields;
+    if fields
+        .iter()
+        .any(|field| field.is_required && field.path == *path)
+    {
+        return Err(invalid(
+            "the field is required; give it another value, or delete the key",
+        ));
+    }
+    Ok(())
 }
 
 fn of_versions(
     http: &V1,
     standing: &Standing,
+    row: &LedgerRow,
     contest: &Contest,
+    key: &KeyState,
     chosen: Chosen,
 ) -> Result<Intent, Refused> {
-    if contest.waits_for_key {
+    if key.waits_for_key && contest.scope == Scope::Current {
         return Err(invalid(
             "one side has deleted the whole key; resolve that conflict first",
         ));
     }
     let is_new = !matches!(chosen, Chosen::Version(_));
-    let value = match chosen {
-        Chosen::Version(at) => match &contest.contents[at] {
-            Content::Value(value) => Some(value.clone()),
-            Content::Object => Some(Value::json("{}")),
-            Content::Tombstone => None,
-        },
-        Chosen::Value(value) => Some(value),
-        Chosen::Nothing => None,
-    };
-    let data_type = lens(&http.node().catalog(), &contest.unchanged.collection)?
+    // The loser of two exclusive creations is a whole Document, and replaces the winner.
+    let is_whole = row.creates
+        && row.classes == (Class::Object, Class::Object)
+        && matches!(chosen, Chosen::Version(at) if standing.shown.versions[at].wins == Some(false));
+    let value = value_of(contest, chosen)?;
+    if value.is_none() && contest.slot.current.is_some() {
+        check_removable(http, &row.at.collection, &row.at.path)?;
+    }
+    let data_type = lens(&http.node().catalog(), &row.at.collection)?
         .spec
         .data_type;
     let ops = |name: &str, argument: Json| Action::Ops(argument.at(name).to_string().into());
@@ -166,9 +290,14 @@ fn of_versions(
     ) {
         (_, None, None) => Action::Delete,
         // A version of a Document has the fields that its writer named, and no others.
-        (DataType::Document, None, Some(value)) if !is_new => Action::Patch(value.data),
+        (DataType::Document, None, Some(value)) if !is_new && !is_whole => match &key.survivor {
+            Some(document) => Action::Put(document.clone()),
+            None => set_field(&row.at.path, contest, key, json_of(&value)?, false)?,
+        },
         (DataType::Register | DataType::Document, None, Some(value)) => Action::Put(value),
-        (DataType::Document, Some(field), Some(value)) => patch(field, json_of(&value)?),
+        (DataType::Document, Some(_), Some(value)) => {
+            set_field(&row.at.path, contest, key, json_of(&value)?, is_new)?
+        }
         (DataType::Document, Some(field), None) => patch(field, null()),
         (DataType::Map, Some(field), Some(value)) => ops("/put", json_of(&value)?.at(field)),
         (DataType::Map, Some(field), None) => ops(
@@ -186,7 +315,7 @@ fn of_versions(
     };
     Ok(Intent {
         action,
-        ..contest.unchanged.clone()
+        ..key.unchanged.clone()
     })
 }
 
@@ -208,6 +337,7 @@ async fn of_constraint(http: &V1, row: &Violation, chosen: Chosen) -> Result<Vec
             ));
         }
     };
+    check_removable(http, &row.collection, &row.path)?;
     if row.holders.len() < row.count && kept.is_some() {
         return Err(invalid(format!(
             "{} keys have this value, more than the conflict record lists; change some of them first",
@@ -279,8 +409,6 @@ async fn of_branches(http: &V1, row: &Branches, chosen: Chosen) -> Result<Plan, 
         name,
     };
     database.check(Verb::Write)?;
-    http.data()
-        .check_is_above_validators("resolve revisions without running a database's validators")?;
     let (winner, document) = row.leaves.first().ok_or_else(|| invalid(CHANGED))?;
     let named = serde_json::from_slice::<Named>(&document.data)
         .map_err(|_| invalid("the conflict record does not identify a document"))?;
@@ -313,6 +441,13 @@ async fn of_branches(http: &V1, row: &Branches, chosen: Chosen) -> Result<Plan, 
             };
         }
     }
+    if http
+        .data()
+        .check_is_above_validators("skip validation")
+        .is_err()
+    {
+        (http.0.validate)(database.clone(), named.id.clone(), edits.clone()).await?;
+    }
     Ok(Plan::Revisions {
         database,
         id: named.id,
@@ -327,13 +462,27 @@ struct Named {
 }
 
 impl Plan {
-    pub(super) async fn write(self, http: &V1, like: &Write) -> Result<(), Refused> {
+    /// Returns the last entry that it wrote, if known.
+    pub(super) async fn write(self, http: &V1, like: &Write) -> Result<Option<Dot>, Refused> {
+        let mut entry = None;
         match self {
+            Plan::Redis(batch) => {
+                entry = http
+                    .data()
+                    .assign(&batch, like.clone())
+                    .await?
+                    .written
+                    .entry;
+            }
             Plan::Keys(intents) => {
                 for intent in intents {
                     let mut write = like.clone();
                     write.request.intents = vec![intent];
-                    Box::pin(http.data().write(write)).await.result?;
+                    entry = Box::pin(http.data().write(write))
+                        .await
+                        .result?
+                        .written
+                        .entry;
                 }
             }
             // One by one, so that no leaf is deleted for a new value that was not taken.
@@ -351,6 +500,6 @@ impl Plan {
                 }
             }
         }
-        Ok(())
+        Ok(entry.map(|(dot, _)| dot))
     }
 }

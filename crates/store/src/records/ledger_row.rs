@@ -15,7 +15,7 @@ use crate::engine::{Family, Read};
 use crate::error::StoreError;
 
 const KIND: &str = "ledger";
-const BY_TIME: u8 = 1;
+pub(crate) const BY_TIME: u8 = 1;
 const BY_ID: u8 = 2;
 
 /// When a conflict came to be: the time of its later version.

@@ -89,6 +89,9 @@ impl Work<'_> {
         let tag = self.tag_after(&request.intents, &entry)?;
         if named.is_some() || self.needs_noop_entry(request)? {
             entry.trace = request.trace;
+            if entry.level >= Level::RESOLVERS {
+                entry.resolver.clone_from(&request.resolver);
+            }
             let count = derived_count.or(count.filter(|_| entry.level >= Level::FOURTH));
             entry.idempotency = idempotency.map(|asked| Idempotency { count, ..asked });
             self.conclude(entry, None, None)?;

@@ -34,7 +34,9 @@ pub struct Branches {
     pub leaves: Vec<(Stored, Value)>,
 }
 
-pub(crate) fn id(collection: &CollectionName, key: &Key) -> ConflictId {
+/// The id of a document's row.
+#[must_use]
+pub fn id(collection: &CollectionName, key: &Key) -> ConflictId {
     ConflictId(XxHash3_128::oneshot(&slot_key::key_prefix(collection, key)))
 }
 
@@ -62,23 +64,16 @@ pub fn get(
     Ok(found)
 }
 
-/// The rows in order of time and id, until `visit` answers `false`.
+/// The rows within a span of [positions](crate::ledger::position), until `visit` answers `false`.
 ///
 /// # Errors
 /// When the state cannot be read.
 pub fn list(
     read: &dyn Read,
     collection: &CollectionName,
-    (from, after): (Timestamp, Option<ConflictId>),
+    span: Span,
     visit: &mut dyn FnMut(Branches) -> bool,
 ) -> Result<(), StoreError> {
-    let mut span = Span {
-        from: from.0.to_be_bytes().to_vec(),
-        ..Span::default()
-    };
-    if let Some(after) = after {
-        span.pass(&[&span.from, &after.0.to_be_bytes()[..]].concat());
-    }
     each(read, collection, span, |reader, document| {
         Ok(visit(branches(reader, document)?))
     })

@@ -10,7 +10,7 @@ use atoll_core::state::{ConflictId, ReadState, SlotName};
 use atoll_core::{Content, Dot, Quote, Value};
 
 use super::{CachedRow, Transaction};
-use crate::engine::{Batch, Family};
+use crate::engine::{Batch, Family, Read as _};
 use crate::error::StoreError;
 use crate::records::ledger_values;
 
@@ -82,6 +82,36 @@ impl Transaction<'_> {
         self.record_bytes += bytes;
         self.values.records.insert(id, record);
         Ok(bytes)
+    }
+
+    /// Copies the result of a requested resolution before its entry leaves the log. The caller must mark the row as changed.
+    pub(super) fn keep_result(
+        &mut self,
+        id: ConflictId,
+        at: &SlotName,
+        dot: Dot,
+    ) -> Result<(), StoreError> {
+        let Some(user) = self
+            .with_entry(dot, |entry| entry.resolver.clone())?
+            .flatten()
+        else {
+            return Ok(());
+        };
+        let record = match self.values.records.get(&id) {
+            Some(record) => Some(Bytes::copy_from_slice(record)),
+            None => self.base.get(Family::Ledger, &ledger_values::key(id))?,
+        };
+        let write = ledger_values::ResolvingWrite {
+            dot,
+            user: user.into(),
+            content: self.said(at, dot)?,
+        };
+        if let Some(record) = record {
+            let record = ledger_values::with_result(record, write)?;
+            self.record_bytes += record.len();
+            self.values.records.insert(id, record);
+        }
+        Ok(())
     }
 
     fn value_of(&self, at: &SlotName, dot: Dot, class: Class) -> Result<Option<Value>, StoreError> {

@@ -197,9 +197,10 @@ impl Transaction<'_> {
         }
         // All that is still to come knows a stable write, and is later.
         let resolution = self.resolution(&kept.row)?;
-        let Some((time, _)) = resolution.filter(|(_, dot)| stable.covers(*dot)) else {
+        let Some((time, dot)) = resolution.filter(|(_, dot)| stable.covers(*dot)) else {
             return Ok(false);
         };
+        self.keep_result(id, at, dot)?;
         kept.resolved = Some(time);
         let detected = ledger_row::detected(&kept.row);
         self.change_row(id, detected, Some(kept));

@@ -11,6 +11,7 @@ mod files;
 mod first_day;
 mod homes;
 mod ids;
+mod inspection;
 mod lifetimes;
 mod lookups;
 mod merges;

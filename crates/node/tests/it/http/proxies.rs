@@ -160,6 +160,7 @@ async fn no_page_of_another_site_administers_a_node() {
             "/v1/batch",
             "/v1/read",
             "/v1/conflicts/settle",
+            "/v1/inspect",
             "/v1/access/session",
             "/v1/topology/plan",
         ];

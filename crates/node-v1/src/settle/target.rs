@@ -1,0 +1,163 @@
+//! The current state of the slot that a conflict between versions is about.
+
+use bytes::Bytes;
+
+use atoll_api::merge::Json;
+use atoll_core::intent::Intent;
+use atoll_core::state::SlotName;
+use atoll_core::types::mixed::{Kind, inspect};
+use atoll_core::view::{self, Answer, Lens};
+use atoll_core::{Content, DataType, Key, Path, UpdateDelete, Value, Version, types};
+use atoll_node_data::Found;
+use atoll_node_http::Refused;
+
+use super::question::{read_key, unchanged};
+use crate::{V1, ledger_row};
+
+pub(super) struct SlotState {
+    pub(super) versions: Vec<Version>,
+    /// What readers get.
+    pub(super) current: Option<Value>,
+    /// The Document or object that contained the field is gone. Writing the field would create it again.
+    pub(super) is_hidden: bool,
+    /// Redis increments apply on top of the versions, and a resolution resets them.
+    pub(super) has_increments: bool,
+    pub(super) target: Target,
+}
+
+/// What a write needs to apply only to this state.
+pub(super) enum Target {
+    Key(Box<KeyState>),
+    Redis(Kind, inspect::Page),
+}
+
+pub(super) struct KeyState {
+    pub(super) unchanged: Intent,
+    /// A write of a field would also decide that the key stays.
+    pub(super) waits_for_key: bool,
+    /// The whole Document, unless another of its fields has an open conflict, which a PUT would resolve.
+    pub(super) replaceable: Option<Value>,
+    /// The Document that `DeleteWins` hides.
+    pub(super) survivor: Option<Value>,
+}
+
+pub(super) async fn read(http: &V1, at: &SlotName) -> Result<SlotState, Refused> {
+    let Some(kind) = Kind::of(&at.path) else {
+        let path = at.path.clone();
+        return read_key(http, &at.collection, &at.key, move |found, key| {
+            of_key(found, key, &path)
+        })
+        .await;
+    };
+    // The tag is read first, so a change between the two reads fails the write.
+    let seen = http
+        .data()
+        .elements(at.at(Path::root()), Bytes::new(), 0)
+        .await?;
+    let slot = http
+        .data()
+        .slots_along(at.clone())
+        .await?
+        .pop()
+        .map(|(_, slot)| slot)
+        .unwrap_or_default();
+    let current = inspect::current(&at.path, &slot).filter(|_| seen.kind == Some(kind));
+    Ok(SlotState {
+        versions: slot.visible().cloned().collect(),
+        current: current.map(|value| ledger_row::redis_text(&value)),
+        is_hidden: false,
+        has_increments: slot.counter.is_live(),
+        target: Target::Redis(kind, seen),
+    })
+}
+
+fn of_key(found: &Found<'_>, key: &Key, path: &Path) -> SlotState {
+    let (lens, slots) = (found.lens, found.slots);
+    let slot_at = |wanted: &Path| {
+        slots
+            .iter()
+            .find(|(at, _)| at == wanted)
+            .map(|(_, slot)| slot)
+    };
+    let is_torn = slot_at(&Path::root()).is_some_and(|root| {
+        root.visible().count() > 1
+            && root
+                .visible()
+                .any(|version| version.content == Content::Tombstone)
+    });
+    let mut state = KeyState {
+        unchanged: unchanged(found, key),
+        waits_for_key: !path.is_root()
+            && is_torn
+            && lens.spec.update_delete != UpdateDelete::UpdateWins,
+        replaceable: None,
+        survivor: None,
+    };
+    let winner = slot_at(path).and_then(|slot| view::choose(lens, slot).winner);
+    let (mut current, mut is_hidden) = (
+        winner.and_then(|version| view::sibling(version).value),
+        false,
+    );
+    if lens.spec.data_type == DataType::Document {
+        is_hidden = path
+            .above()
+            .iter()
+            .filter_map(slot_at)
+            .any(|slot| !slot.siblings.is_empty() && !view::shows_object(lens, slot));
+        let (answer, field) = (types::answer(lens, slots), Some(path.pointer()));
+        let is_other = |one: &view::Sibling| one.field != field;
+        let has_others = matches!(&answer, Answer::Several(all) if all[1..].iter().any(is_other));
+        let document = merged_value(answer);
+        if is_hidden || winner.is_some_and(|version| version.content == Content::Object) {
+            current = document.as_ref().and_then(|whole| member(whole, path));
+        }
+        if document.is_none() && is_torn {
+            let mut spec = lens.spec.clone();
+            spec.update_delete = UpdateDelete::UpdateWins;
+            state.survivor = merged_value(types::answer(
+                &Lens {
+                    spec: &spec,
+                    ..*lens
+                },
+                slots,
+            ));
+        }
+        state.replaceable = document.filter(|_| !has_others);
+    }
+    SlotState {
+        versions: slot_at(path)
+            .map(|slot| slot.visible().cloned().collect())
+            .unwrap_or_default(),
+        current,
+        is_hidden,
+        has_increments: false,
+        target: Target::Key(Box::new(state)),
+    }
+}
+
+fn merged_value(answer: Answer) -> Option<Value> {
+    match answer {
+        Answer::Absent => None,
+        Answer::One(value) => Some(value),
+        Answer::Several(all) => all.into_iter().next()?.value,
+    }
+}
+
+fn member(document: &Value, path: &Path) -> Option<Value> {
+    let mut json = Json::parse(str::from_utf8(&document.data).ok()?)?;
+    Some(Value::json(member_mut(&mut json, path)?.to_string()))
+}
+
+/// A missing last member is added as `null`.
+pub(super) fn member_mut<'a>(document: &'a mut Json, path: &Path) -> Option<&'a mut Json> {
+    let mut json = document;
+    for name in path.segments() {
+        let Json::Object(members) = json else {
+            return None;
+        };
+        json = members
+            .entry(String::from_utf8(name).ok()?)
+            .or_insert_with(super::writes::null);
+    }
+    Some(json)
+}
