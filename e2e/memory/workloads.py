@@ -42,6 +42,10 @@ def everything(routes: Routes, shrink: int, archive: str) -> Workloads:
     yield "changes of large entries", web("GET", "/v1/changes?limit=10000&collection=document")
     yield "snapshot", web("GET", "/v1/changes?snapshot=true&collection=register")
     yield "writes of large entries", web("GET", "/v1/changes?writes=true&limit=10000&collection=document")
+    for route in ("inspectNodes", "listPendingRemovals", "listPartitions"):
+        yield route, web(*routes[route])
+    for route in ("partitionRegion", "healRegion"):
+        yield route, web(routes[route][0], "/v1/admin/partitions/absent", also=[404])
     yield "compare", web(*routes["compare"], {}, also=[409])
     job = {"name": "all", "archive": archive}
     yield "createBackup", finished_job(*routes["createBackup"], job)
@@ -83,6 +87,10 @@ def conflicts(conflict_id: str) -> Workloads:
     yield "listConflicts", web("GET", "/v1/conflicts?limit=10000")
     yield "getConflict", web("GET", f"/v1/conflicts/{conflict_id}")
     yield "getQuestion", web("GET", f"/v1/conflicts/{conflict_id}/question")
+    yield "searchConflicts", web("GET", "/v1/inspect/conflicts?limit=10000&values=true")
+    yield "inspectConflict", web("GET", f"/v1/inspect/conflicts/{conflict_id}")
+    yield "previewResolutions", web("GET", "/v1/inspect/resolutions?collection=register&take=eu&limit=1000")
+    yield "inspectCopies", web("GET", "/v1/inspect/copies?collection=register&key=0")
     yield "getAdvice", web("GET", "/v1/advice")
     yield "previewPolicy", web("POST", "/v1/collections/register/preview", {"conflicts": {"policy": "LastWriterWins"}})
     yield "settleConflicts", web("POST", "/v1/conflicts/settle", {"collection": "register", "take": "eu"}, also=[409, 412])
@@ -110,6 +118,11 @@ def commands(shrink: int) -> Workloads:
     # All clients share these pushes, so the list grows only once.
     pushes = iter(range(50))
     yield "redis:lists up to 790 MB", lambda node: all(push(node) for _ in pushes)
+    yield "inspectCollections", web("GET", "/v1/inspect/collections")
+    yield "inspectKeys", web("POST", "/v1/inspect/keys", {"keys": [{"collection": "mixed", "key": "list"}] * 1000})
+    yield "listElements", web("GET", "/v1/inspect/elements?collection=mixed&key=list&limit=10000")
+    element = {"collection": "mixed", "key": "edited", "type": "string", "tag": "0", "value": "v" * (1_000_000 // shrink)}
+    yield "changeElement", web("POST", "/v1/inspect/elements", element, also=[412])
     yield "listKeys with a large key", web("GET", "/v1/collections/mixed/keys")
     yield "getKey beyond the node's memory", web("GET", "/v1/collections/mixed/keys/list", also=[413])
     yield "redis:streams", redis(["XADD", "stream", "MAXLEN", 4, "*", *members])

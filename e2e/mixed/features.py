@@ -49,6 +49,14 @@ def add_fractions(node: Node, _number: int) -> None:
     redis(node, "INCRBYFLOAT spent 0.5", "EXPIRE spent 172800", "ZINCRBY ranking 0.1 a", "APPEND trail x")
 
 
+def write_draft(node: Node, number: int) -> None:
+    node.call("PUT", key_path("disputed", "a"), number)
+
+
+def resolve_draft(node: Node, _number: int) -> None:
+    node.call("POST", "/v1/conflicts/settle", {"collection": "disputed", "take": "eu"})
+
+
 def delete_large_list(eu: Node, _us: Node) -> None:
     redis(eu, "RPUSH queue " + " ".join(map(str, range(1100))), "DEL queue")
     redis(eu, "RPUSH queue a d", "LINSERT queue AFTER a b", "LINSERT queue AFTER b c")
@@ -189,6 +197,8 @@ FEATURES = [
     Feature(10, [{"name": "imported", "type": "Mixed"}], append_to_list),
     Feature(10, connected=log_in),
     Feature(10, [{"name": "mirrored", "type": "Register"}], change_policy),
+    Feature(10, [{"name": "disputed", "type": "Register", "conflicts": {"policy": "KeepSiblings"}}], partitioned=write_draft),
+    Feature(10, partitioned=resolve_draft),
     Feature(10, connected=delete_large_list),
     Feature(10, partitioned=add_fractions),
     Feature(10, connected=append_to_stream),
