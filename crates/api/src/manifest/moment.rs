@@ -7,7 +7,12 @@ use atoll_core::Timestamp;
 
 use super::text::{shown, text_value};
 
+/// 9999-12-30T22:00:00Z, the last second that has a four-digit year in every time zone.
+const LATEST_MS: u64 = 253_402_207_200_000;
+
 /// A time since 1970, to the millisecond. It is read as RFC 3339 with any offset, and written in UTC.
+///
+/// A Redis client can set an expiry that RFC 3339 cannot express. Such a time is written as 9999-12-30T22:00:00Z.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Moment(u64);
 
@@ -42,6 +47,7 @@ impl FromStr for Moment {
         let time = text.trim().parse::<jiff::Timestamp>().ok();
         let millis = time.and_then(|time| time.as_millisecond().try_into().ok());
         millis
+            .or_else(|| is_distant_expiry(text).then_some(LATEST_MS))
             .map(Moment)
             .ok_or_else(|| InvalidMoment { text: shown(text) })
     }
@@ -49,8 +55,17 @@ impl FromStr for Moment {
 
 impl fmt::Display for Moment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        Timestamp::from_millis(self.0).fmt(f)
+        Timestamp::from_millis(self.0.min(LATEST_MS)).fmt(f)
     }
+}
+
+/// Nodes before 0.4.0 write expiry times up to the year 10889.
+fn is_distant_expiry(text: &str) -> bool {
+    text.split_once('-').is_some_and(|(year, rest)| {
+        let is_late =
+            text.starts_with("9999-12-3") || matches!(year.parse::<u16>(), Ok(10_000..=10_889));
+        is_late && format!("2000-{rest}").parse::<jiff::Timestamp>().is_ok()
+    })
 }
 
 text_value!(
@@ -63,6 +78,22 @@ text_value!(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn distant_expiry_times_stay_readable() {
+        let latest = Moment::from_millis(u64::MAX).to_string();
+        assert_eq!(latest, "9999-12-30T22:00:00.000Z");
+        for text in [
+            latest.as_str(),
+            "9999-12-31T23:59:59.000Z",
+            "10889-08-02T05:31:50.655Z",
+        ] {
+            assert_eq!(text.parse::<Moment>(), Ok(Moment(LATEST_MS)), "{text}");
+        }
+        for text in ["20266-01-01T00:00:00Z", "9999-12-32T00:00:00Z"] {
+            assert_eq!(text.parse::<Moment>().ok(), None, "{text}");
+        }
+    }
 
     #[test]
     fn any_zone_is_read_and_none_is_guessed() {
