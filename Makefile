@@ -173,7 +173,7 @@ crds: build ## write crds/, docs/manifest.md and docs/commands.md from the code
 
 # Alone it runs the suite that is part of `atoll`. PEERS, AGAINST or PART runs bench/, which compares by turns.
 WITH_PEERS := $(if $(filter-out 0 no,$(PEERS)),--peers)
-bench: setup ## make a release build and run the benchmarks; PEERS=1 AGAINST=program PART=writes|region|large|reads|growth|counts|recovery|rules|couch|views|copies|live|access|majority|redis|wan|sizing BENCH_ARGS="…"
+bench: setup ## make a release build and run the benchmarks; PEERS=1 AGAINST=program PART=writes|region|large|reads|growth|counts|recovery|rules|couch|views|copies|live|access|majority|sdk|redis|wan|sizing BENCH_ARGS="…"
 	$(CARGO_RELEASE)
 ifeq ($(WITH_PEERS)$(AGAINST)$(PART),)
 	"$(CARGO_TARGET_DIR)/release/atoll" bench --suite $(BENCH_ARGS)
@@ -189,6 +189,9 @@ else ifeq ($(PART),redis)
 else ifeq ($(PART),majority)
 	@tests/support/install features/majority
 	ATOLL="$(CARGO_TARGET_DIR)/release/atoll" node tests/features/majority/bench.mjs
+else ifeq ($(PART),sdk)
+	tests/sdk/install
+	ATOLL="$(CARGO_TARGET_DIR)/release/atoll" node tests/sdk/bench/run.mjs
 else ifeq ($(PART),live)
 	@tests/support/install compat/yjs
 	ATOLL="$(CARGO_TARGET_DIR)/release/atoll" node --expose-gc tests/compat/yjs/bench.mjs
@@ -272,6 +275,7 @@ nightly: ## run the slow tests: upgrades, torture, telemetry, long client tests,
 # `make test` runs only the first part of these generated workloads.
 nightly-clients:
 	HISTORIES=200 REQUESTS=1500 COMMANDS=20000 REMOVALS=100 $(MAKE) --no-print-directory clients ONLY="changes couchdb yjs redis access"
+	node tests/sdk/installation.mjs
 
 # Needs Maven, and Java 21 or newer.
 nightly-keycloak: build

@@ -3,6 +3,7 @@
 package atoll
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"net/http"
@@ -12,26 +13,32 @@ import (
 )
 
 var (
-	readOptions      = []string{"traceparent", "consistency"}
+	callOptions      = []string{"traceparent"}
+	readOptions      = extend(callOptions, "consistency")
 	getOptions       = extend(readOptions, "deleted", "siblings")
 	textOptions      = extend(readOptions, "text", "map", "array", "xml", "at", "versions")
-	rangeOptions     = extend(readOptions, "from", "to", "start", "reverse")
-	findOptions      = extend(rangeOptions, "limit", "pageSize")
+	rangeOptions     = extend(readOptions, "from", "to", "start", "reverse", "filter")
+	findOptions      = extend(rangeOptions, "limit", "pageSize", "fields")
 	countOptions     = extend(rangeOptions, "prefix", "end", "deleted", "field", "equals")
-	pageOptions      = extend(countOptions, "limit")
+	pageOptions      = extend(countOptions, "limit", "fields")
+	keysOptions      = extend(countOptions, "limit", "pageSize")
 	listOptions      = extend(pageOptions, "pageSize")
 	adviceOptions    = extend(readOptions, "collection", "since")
-	changesOptions   = extend(adviceOptions, "prefix", "values", "follow", "limit")
+	changesOptions   = extend(adviceOptions, "prefix", "values", "writes", "follow", "limit")
+	subscribeOptions = extend(readOptions, "since", "prefix", "writes", "follow")
 	conflictsOptions = extend(adviceOptions, "kind", "state", "values", "follow", "limit", "pageSize")
+	searchOptions    = extend(readOptions, "kind", "state", "key", "search", "detectedFrom", "detectedTo", "order", "since", "limit")
 
 	bulkOptions         = []string{"traceparent", "writeConcern"}
 	writeOptions        = extend(bulkOptions, "ifMatch", "ifNoneMatch", "context", "expiresAfter", "idempotencyKey")
-	putOptions          = extend(writeOptions, "mediaType")
+	keyWriteOptions     = extend(writeOptions, "if")
+	createOptions       = extend(writeOptions, "mediaType")
+	putOptions          = extend(keyWriteOptions, "mediaType")
 	updateOptions       = extend(bulkOptions, "consistency", "expiresAfter")
 	deletePrefixOptions = extend(bulkOptions, "pageSize", "idempotencyKey")
 	settleOptions       = extend(bulkOptions, "kind", "field", "places", "since", "pageSize", "dryRun")
 
-	operationOptions    = []string{"ifMatch", "ifNoneMatch", "context", "expiresAfter", "expiresAt"}
+	operationOptions    = []string{"if", "ifMatch", "ifNoneMatch", "context", "expiresAfter", "expiresAt"}
 	putOperationOptions = extend(operationOptions, "mediaType")
 )
 
@@ -47,6 +54,9 @@ var headerNames = map[string]string{
 	"traceparent":    "Traceparent",
 	"writeConcern":   "Atoll-Write-Concern",
 }
+
+// parameterNames lists the options whose query parameter has another name.
+var parameterNames = map[string]string{"detectedFrom": "from", "detectedTo": "to"}
 
 // options holds the validated options of one call, by name.
 type options map[string]any
@@ -105,7 +115,7 @@ func (o options) query() url.Values {
 	query := url.Values{}
 	for name, value := range o {
 		if _, ok := headerNames[name]; !ok {
-			query.Set(name, fmt.Sprint(value))
+			query.Set(cmp.Or(parameterNames[name], name), fmt.Sprint(value))
 		}
 	}
 	return query

@@ -15,7 +15,7 @@ func (c *Client) Batch(ctx context.Context, ops []Op, opts ...Option) (Receipt, 
 	return c.batch(ctx, parsed, ops...)
 }
 
-// Op is one operation of a batch. Its constructors accept [IfMatch], [IfAbsent],
+// Op is one operation of a batch. Its constructors accept [If], [IfMatch], [IfAbsent],
 // [WithCausalContext], [WithExpiresAfter], [WithExpiresAt] and [WithoutExpiry].
 // [Client.Batch] reports their invalid arguments.
 type Op struct {

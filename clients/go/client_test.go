@@ -71,15 +71,6 @@ func TestValuesAreSentExactly(t *testing.T) {
 	}
 }
 
-func TestAnExpiryAfterTheYear9999IsReadable(t *testing.T) {
-	c := mocked(t, func(w http.ResponseWriter, _ *http.Request) {
-		io.WriteString(w, `{"items": [{"expiresAt": "10889-08-02T05:31:50.655Z"}]}`)
-	})
-	if got, want := must(c.Page(t.Context(), "c")).Items[0].ExpiresAt, time.UnixMilli(1<<48-1); !got.Equal(want) {
-		t.Errorf("got %v, want %v", got, want)
-	}
-}
-
 func TestALostResponseOnAReusedConnectionIsAnUnknownOutcome(t *testing.T) {
 	var deletes atomic.Int32
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -1,8 +1,7 @@
 package atoll
 
 import (
-	"strconv"
-	"strings"
+	"bytes"
 	"time"
 )
 
@@ -17,16 +16,16 @@ func (w wireItem) item(causalContext string) *Item {
 	return &w.Item
 }
 
-// expiryTime accepts years after 9999, which a Redis client can set and time.Parse rejects.
+// latestTime is the latest time that servers accept.
+const latestTime = "9999-12-30T22:00:00.000Z"
+
+// expiryTime ends at latestTime. Nodes before 0.4.0 can report a later expiry, which a Redis client
+// has set, and which could be neither written back nor encoded as JSON.
 type expiryTime time.Time
 
 func (e *expiryTime) UnmarshalText(text []byte) error {
-	digits, rest, _ := strings.Cut(string(text), "-")
-	year, err := strconv.Atoi(digits)
-	if err != nil {
-		return err
+	if bytes.IndexByte(text, '-') > len("9999") || (bytes.HasPrefix(text, []byte("9999")) && string(text) > latestTime) {
+		text = []byte(latestTime)
 	}
-	inLeapYear, err := time.Parse(time.RFC3339, "2000-"+rest)
-	*e = expiryTime(inLeapYear.AddDate(year-2000, 0, 0))
-	return err
+	return (*time.Time)(e).UnmarshalText(text)
 }

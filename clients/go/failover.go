@@ -127,7 +127,7 @@ func (c *Client) exchange(ctx context.Context, req *request, target *server, aut
 		timeout = min(timeout-time.Second, budget) + time.Second
 	}
 	started := time.Now()
-	res, sent, cause := req.roundTrip(ctx, c.pool.transport, target, header, timeout)
+	res, sent, cause := req.roundTrip(ctx, c.pool.transport, target, header, timeout, func() bool { return c.probe(target, authorization) })
 	if cause == nil {
 		c.record(req, res, started)
 		return res, nil
@@ -156,7 +156,7 @@ func (c *Client) headerFor(req *request, target *server, authorization string, b
 	if c.pool.continueOnMove {
 		token = c.session.tokenIn(target.region)
 	}
-	if token == "" {
+	if token == "" || req.omitsSession {
 		return header, nil
 	}
 	header.Set("Atoll-Session", token)
@@ -186,7 +186,12 @@ func (c *Client) startProbe(target *server, authorization string) {
 	}
 	go func() {
 		defer target.probing.Store(false)
-		// The exchange records the result, and no caller is waiting for it.
-		_, _ = c.exchange(c.pool.lifetime, probeRequest, target, authorization, probeBudget)
+		c.probe(target, authorization)
 	}()
+}
+
+// probe records and reports whether the server works.
+func (c *Client) probe(target *server, authorization string) bool {
+	res, err := c.exchange(c.pool.lifetime, probeRequest, target, authorization, probeBudget)
+	return err == nil && (res.rejection == nil || !res.rejection.isServerFailure())
 }

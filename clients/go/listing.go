@@ -2,9 +2,11 @@ package atoll
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"net/http"
 	"slices"
+	"strings"
 )
 
 const defaultPageSize = 1000
@@ -14,11 +16,15 @@ type Page struct {
 	Items []*Item `json:"items"`
 	// Next is for [WithStart]. It is empty on the last page.
 	Next string `json:"next,omitzero"`
+	// Scanned is the number of keys that a page examined for [WithFilter].
+	Scanned int `json:"scanned,omitzero"`
+	// Index is the index that the filter used, if any.
+	Index string `json:"index,omitzero"`
 }
 
 // Items iterates over a collection. Select by key with [WithPrefix], [WithStart], [WithEnd] and
 // [WithDeleted], or by secondary index with [WithField], [WithEquals], [WithFrom] and [WithTo].
-// Items also accepts [WithReverse], [WithLimit] and [WithPageSize].
+// Items also accepts [WithFilter], [WithFields], [WithReverse], [WithLimit] and [WithPageSize].
 func (c *Client) Items(ctx context.Context, collection string, opts ...Option) iter.Seq2[*Item, error] {
 	return sequence(ctx, func(yield func(*Item) bool) error {
 		return c.list(ctx, collection, opts, true, yield)
@@ -28,6 +34,9 @@ func (c *Client) Items(ctx context.Context, collection string, opts ...Option) i
 // Keys is like [Client.Items], without transferring values.
 func (c *Client) Keys(ctx context.Context, collection string, opts ...Option) iter.Seq2[string, error] {
 	return sequence(ctx, func(yield func(string) bool) error {
+		if _, err := parseOptions(opts, keysOptions); err != nil {
+			return err
+		}
 		return c.list(ctx, collection, opts, false, func(item *Item) bool { return yield(item.Key) })
 	})
 }
@@ -98,16 +107,25 @@ func (c *Client) list(ctx context.Context, collection string, opts []Option, val
 func (c *Client) fetchPage(ctx context.Context, req *request, limit int, values bool) (Page, error) {
 	req.options["limit"], req.options["values"] = limit, values
 	var result struct {
-		Items   []wireItem
-		Deleted []string
-		Next    string
+		Items       []wireItem
+		Deleted     []string
+		Next, Index string
+		Scanned     int
+	}
+	if values {
+		req.options["etags"] = true
 	}
 	header, err := c.sendJSON(ctx, req, &result)
+	// Nodes before 0.4.0 reject the parameter, and their items have no ETag.
+	if errors.Is(err, ErrInvalidValue) && strings.Contains(err.Error(), "etags") {
+		delete(req.options, "etags")
+		header, err = c.sendJSON(ctx, req, &result)
+	}
 	if err != nil {
 		return Page{}, err
 	}
 	slices.Sort(result.Deleted)
-	page := Page{Items: make([]*Item, len(result.Items)), Next: result.Next}
+	page := Page{Items: make([]*Item, len(result.Items)), Next: result.Next, Scanned: result.Scanned, Index: result.Index}
 	for i, entry := range result.Items {
 		item := entry.item(header.Get("Atoll-Context"))
 		_, item.Deleted = slices.BinarySearch(result.Deleted, item.Key)

@@ -49,11 +49,10 @@ func WithWriteConcern(concern WriteConcern) Option {
 	return headerOption("writeConcern", string(concern), ErrInvalidHeader)
 }
 
-// IfMatch writes only if the key has this ETag or, for "*", exists. An empty ETag, such as that
-// of a listed item, is an error.
+// IfMatch writes only if the key has this ETag or, for "*", exists. An empty ETag is an error.
 func IfMatch(etag string) Option {
 	if etag == "" {
-		return Option{err: errorf(ErrInvalidHeader, "IfMatch has no ETag: take it from an item returned by Get or GetMany")}
+		return Option{err: errorf(ErrInvalidHeader, "IfMatch has no ETag: use Get, because changes, and listings from nodes before 0.4.0, have none")}
 	}
 	return headerOption("ifMatch", etag, ErrInvalidHeader)
 }
@@ -134,6 +133,9 @@ func WithSince(position string) Option { return optionalString("since", position
 // WithValues sets whether results have values. By default, conflicts do and changes do not.
 func WithValues(include bool) Option { return Option{name: "values", value: include} }
 
+// WithWrites adds what each change wrote to the change feed.
+func WithWrites() Option { return Option{name: "writes", value: true} }
+
 // WithFollow waits for new changes or conflicts until the context ends.
 func WithFollow() Option { return Option{name: "follow", value: true} }
 
@@ -142,6 +144,24 @@ func WithKind(kind string) Option { return stringOption("kind", kind) }
 
 // WithState selects "open" or "resolved" conflicts.
 func WithState(state string) Option { return stringOption("state", state) }
+
+// WithKey restricts a search of the ledger to one key.
+func WithKey(key string) Option { return stringOption("key", key) }
+
+// WithSearch searches the ledger for part of a key or field, or for a whole ID.
+func WithSearch(text string) Option { return optionalString("search", text) }
+
+// WithDetectedFrom searches for conflicts that were detected at or after this time.
+func WithDetectedFrom(t time.Time) Option { return timeOption("detectedFrom", t) }
+
+// WithDetectedTo searches for conflicts that were detected before this time.
+func WithDetectedTo(t time.Time) Option { return timeOption("detectedTo", t) }
+
+// WithOrder starts a search with the "newest" conflict, which is the default, or the "oldest".
+func WithOrder(order string) Option { return stringOption("order", order) }
+
+// WithIDs previews exactly these conflicts, instead of the results of a search.
+func WithIDs(ids ...string) Option { return listOption("ids", ids) }
 
 // WithPlaces settles only these conflicts, unless they have changed. A nil slice is an error.
 func WithPlaces(places []Place) Option {

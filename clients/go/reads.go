@@ -56,12 +56,7 @@ func (c *Client) readExisting(ctx context.Context, ref Ref, opts options) (*Item
 }
 
 func (c *Client) read(ctx context.Context, opts options, keys ...Ref) ([]*Item, error) {
-	for _, ref := range keys {
-		if err := checkUTF8(ref.Collection, ref.Key); err != nil {
-			return nil, err
-		}
-	}
-	body, err := encodeJSON(map[string][]Ref{"keys": append([]Ref{}, keys...)})
+	body, err := encodeRefs(keys)
 	if err != nil {
 		return nil, err
 	}
@@ -86,6 +81,15 @@ func (c *Client) read(ctx context.Context, opts options, keys ...Ref) ([]*Item, 
 		}
 	}
 	return items, nil
+}
+
+func encodeRefs(keys []Ref) ([]byte, error) {
+	for _, ref := range keys {
+		if err := checkUTF8(ref.Collection, ref.Key); err != nil {
+			return nil, err
+		}
+	}
+	return encodeJSON(map[string][]Ref{"keys": append([]Ref{}, keys...)})
 }
 
 // getByPath uses the route that has more options than /v1/read, and returns metadata in headers.

@@ -27,7 +27,8 @@ type request struct {
 	writes    bool
 	repeat    repeatRule
 	// streams leaves the body of a successful response to the caller.
-	streams bool
+	streams      bool
+	omitsSession bool
 }
 
 // repeatRule says where a write that may have been applied can be sent again.
@@ -52,7 +53,7 @@ var errNoResponse = errors.New("the server did not respond in time")
 
 // roundTrip never follows a redirect, which could turn a write into a successful GET.
 // After an error, sent reports whether the server may have received the request.
-func (r *request) roundTrip(ctx context.Context, transport http.RoundTripper, target *server, header http.Header, timeout time.Duration) (res *response, sent bool, err error) {
+func (r *request) roundTrip(ctx context.Context, transport http.RoundTripper, target *server, header http.Header, timeout time.Duration, isAlive func() bool) (res *response, sent bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer func() {
 		if res == nil || res.stream == nil {
@@ -68,9 +69,9 @@ func (r *request) roundTrip(ctx context.Context, transport http.RoundTripper, ta
 	if err != nil {
 		return nil, false, err
 	}
-	timer := time.AfterFunc(timeout, func() { cancel(errNoResponse) })
+	stop := watchUpload(outgoing, timeout, isAlive, func() { cancel(errNoResponse) })
 	incoming, err := transport.RoundTrip(outgoing)
-	timer.Stop()
+	stop()
 	if err != nil {
 		// A transport that reports neither event may have sent the request.
 		return nil, connected.Load() || !connecting.Load(), err
@@ -78,7 +79,11 @@ func (r *request) roundTrip(ctx context.Context, transport http.RoundTripper, ta
 	res = &response{server: target, status: incoming.StatusCode, header: incoming.Header}
 	succeeded := res.status/100 == 2 || res.hasSiblings()
 	if succeeded && r.streams {
-		res.stream = &timedBody{body: incoming.Body, timeout: heartbeatTimeout, cancel: cancel}
+		silence := heartbeatTimeout
+		if r.isSubscription() {
+			silence = subscriptionTimeout
+		}
+		res.stream = &timedBody{body: incoming.Body, timeout: silence, cancel: cancel}
 		return res, true, nil
 	}
 	body := &timedBody{body: incoming.Body, timeout: timeout, cancel: cancel}

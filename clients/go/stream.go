@@ -14,6 +14,8 @@ const (
 	reconnectPause = 200 * time.Millisecond
 	// An idle stream sends an empty line every 20 s.
 	heartbeatTimeout = 45 * time.Second
+	// A subscription has a heartbeat every 5 s.
+	subscriptionTimeout = 20 * time.Second
 )
 
 // stream yields each line, and sends the request again after a lost connection. To resume instead of
@@ -28,7 +30,9 @@ func stream[T any](ctx context.Context, c *Client, req *request, yield func(T) b
 		if cursor := res.header.Get("Atoll-Cursor"); cursor != "" {
 			req.options["since"] = cursor
 		}
-		if done, err := readLines(res, req.options.has("follow"), yield); done {
+		// A subscription's cursor replaces the session, which would wait for the writes of a failed region.
+		req.omitsSession = req.isSubscription()
+		if done, err := readLines(res, req.options.has("follow") || req.isSubscription(), yield); done {
 			return err
 		}
 		if err := interruption(ctx); err != nil {

@@ -25,7 +25,7 @@ type Item struct {
 	Value
 	// Siblings are the concurrent versions, if the collection keeps them.
 	Siblings []Sibling `json:"siblings,omitzero"`
-	// ETag is for [IfMatch]. Listed items have none.
+	// ETag is for [IfMatch]. It is empty in the change feed, and in listings from nodes before 0.4.0.
 	ETag string `json:"etag,omitzero"`
 	// Context is for [WithCausalContext].
 	Context string `json:"context,omitzero"`

@@ -23,7 +23,7 @@ type Receipt struct {
 
 // Put writes a value. A []byte is stored as it is (see [WithMediaType]), and anything else as JSON.
 //
-// Like the other writes of one key, Put accepts [IfMatch], [IfAbsent], [WithCausalContext],
+// Like the other writes of one key, Put accepts [If], [IfMatch], [IfAbsent], [WithCausalContext],
 // [WithExpiresAfter], [WithoutExpiry] and [WithIdempotencyKey].
 func (c *Client) Put(ctx context.Context, collection, key string, value any, opts ...Option) (Receipt, error) {
 	req, err := newRequest(http.MethodPut, keyPath, opts, putOptions, collection, key)
@@ -35,7 +35,7 @@ func (c *Client) Put(ctx context.Context, collection, key string, value any, opt
 
 // Create is like [Client.Put] under a generated key, and returns that key.
 func (c *Client) Create(ctx context.Context, collection string, value any, opts ...Option) (string, error) {
-	req, err := newRequest(http.MethodPost, keysPath, opts, putOptions, collection)
+	req, err := newRequest(http.MethodPost, keysPath, opts, createOptions, collection)
 	if err != nil {
 		return "", err
 	}
@@ -46,7 +46,7 @@ func (c *Client) Create(ctx context.Context, collection string, value any, opts 
 
 // Patch applies a JSON Merge Patch to a Document. A field that encodes as null is removed.
 func (c *Client) Patch(ctx context.Context, collection, key string, fields any, opts ...Option) (Receipt, error) {
-	req, err := newRequest(http.MethodPatch, keyPath, opts, writeOptions, collection, key)
+	req, err := newRequest(http.MethodPatch, keyPath, opts, keyWriteOptions, collection, key)
 	if err != nil {
 		return Receipt{}, err
 	}
@@ -55,7 +55,7 @@ func (c *Client) Patch(ctx context.Context, collection, key string, fields any, 
 
 // Operate changes a Counter, Set, Map or Text, as in map[string]any{"increment": 1}.
 func (c *Client) Operate(ctx context.Context, collection, key string, operations any, opts ...Option) (Receipt, error) {
-	req, err := newRequest(http.MethodPost, keyPath+"/ops", opts, writeOptions, collection, key)
+	req, err := newRequest(http.MethodPost, keyPath+"/ops", opts, keyWriteOptions, collection, key)
 	if err != nil {
 		return Receipt{}, err
 	}
@@ -64,7 +64,7 @@ func (c *Client) Operate(ctx context.Context, collection, key string, operations
 
 // Delete deletes a key, and reports whether the key existed.
 func (c *Client) Delete(ctx context.Context, collection, key string, opts ...Option) (bool, error) {
-	req, err := newRequest(http.MethodDelete, keyPath, opts, writeOptions, collection, key)
+	req, err := newRequest(http.MethodDelete, keyPath, opts, keyWriteOptions, collection, key)
 	if err != nil {
 		return false, err
 	}
@@ -134,10 +134,14 @@ func (c *Client) writeJSON(ctx context.Context, req *request, value any) (Receip
 }
 
 func (c *Client) write(ctx context.Context, req *request) (Receipt, error) {
-	req.writes = true
 	if !req.options.has("idempotencyKey") {
 		req.options["idempotencyKey"] = rand.Text()
 	}
+	return c.sendWrite(ctx, req)
+}
+
+func (c *Client) sendWrite(ctx context.Context, req *request) (Receipt, error) {
+	req.writes = true
 	var receipt Receipt
 	header, err := c.sendJSON(ctx, req, &receipt)
 	if err != nil {

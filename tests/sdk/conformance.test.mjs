@@ -5,7 +5,10 @@ import { test } from "node:test";
 import { uncovered } from "./conformance/coverage.mjs";
 import data from "./conformance/data.mjs";
 import failover from "./conformance/failover.mjs";
+import feed from "./conformance/feed.mjs";
 import { eu, store } from "./conformance/fixture.mjs";
+import inspection from "./conformance/inspection.mjs";
+import queries from "./conformance/queries.mjs";
 import serving from "./conformance/serving.mjs";
 import { DRIVERS, WITH_GO, startDriver } from "./languages.mjs";
 import { relay } from "./relay.mjs";
@@ -20,7 +23,7 @@ for (const [language, command] of Object.entries(DRIVERS)) {
     const open = startDriver(suite, command);
     const { address, log: recorded } = await relay(suite, eu);
     const atoll = open([address]);
-    for (const [n, [name, run]] of Object.entries({ ...data, ...failover, ...serving }).entries()) {
+    for (const [n, [name, run]] of Object.entries({ ...data, ...queries, ...feed, ...inspection, ...failover, ...serving }).entries()) {
       if (INAPPLICABLE[language]?.includes(name)) continue;
       await suite.test(name, { timeout: 120_000 }, (t) => run({ t, language, key: `${language}-${n}-`, open, atoll, recorded }));
     }

@@ -119,6 +119,16 @@ class Native(unittest.TestCase):
         with mock.patch("asyncio.BaseEventLoop.time", return_value=0):
             self.assertEqual(asyncio.all_tasks(asyncio.run(run()).get_loop()), set())
 
+    def test_an_async_upload_has_small_chunks_for_the_write_timeout(self) -> None:
+        value = bytes(range(251)) * 1000
+
+        async def run() -> list[bytes]:
+            await AsyncClient(REGIONS, http=httpx.AsyncClient(transport=self.transport)).put("c", "k", value)
+            return [chunk async for chunk in self.sent[0].stream]
+
+        chunks = asyncio.run(run())
+        self.assertEqual((b"".join(chunks), max(map(len, chunks))), (value, 1 << 15))
+
     def test_the_async_client_awaits_callbacks(self) -> None:
         async def callback(*_: object) -> str:
             await asyncio.sleep(0)

@@ -36,6 +36,11 @@ test("an undefined key, value, condition or filter is rejected", async () => {
   await assert.rejects(atoll.put("c", "k", undefined), TypeError);
   await assert.rejects(atoll.delete("c", "k", { ifMatch: undefined }), TypeError);
   await assert.rejects(atoll.batch([{ collection: "c", key: "k", delete: true, ifMatch: undefined }]), TypeError);
+  for (const selector of [undefined, { owner: undefined }, { $or: [{ owner: () => {} }] }, { owner: /a/ }]) {
+    await assert.rejects(atoll.delete("c", "k", { if: selector }), TypeError);
+    await assert.rejects(atoll.batch([{ collection: "c", key: "k", delete: true, if: selector }]), TypeError);
+  }
+  await assert.rejects(atoll.count("c", { filter: { owner: undefined } }), TypeError);
   await assert.rejects(atoll.find("c", "/f", undefined).next(), TypeError);
   assert.deepEqual(sent, []);
 });
@@ -71,6 +76,48 @@ test("resolve uses the get and put of a subclass", async () => {
   }
   await new Tenant(["http://127.0.0.1"], { fetch }).resolve("c", "k", () => 1);
   assert.deepEqual(sent, ["t-k", ["t-k", "seen"], "t-k"]);
+});
+
+/**
+ * Runs one attempt of a call on a simulated clock, and returns the reason of its error. The stall timeout is 1.1 s.
+ * @param {import("node:test").TestContext} t
+ * @param {(method: string, wait: (seconds: number) => Promise<void>) => Promise<Response>} respond
+ * @param {(atoll: Client) => Promise<unknown>} call
+ * @returns {Promise<string | undefined>}
+ */
+async function simulated(t, respond, call) {
+  const timers = new Set();
+  let now = 0;
+  t.mock.method(globalThis, "setTimeout", (run, ms) => [...timers.add({ run, at: now + ms })].at(-1));
+  t.mock.method(globalThis, "clearTimeout", (timer) => timers.delete(timer));
+  const fetch = (_, { method, signal }) => respond(method, (seconds) => new Promise((resolve, reject) => {
+    setTimeout(resolve, 1000 * seconds);
+    signal.onabort = reject;
+  }));
+  let outcome;
+  call(new Client(["http://127.0.0.1"], { fetch, timeoutMs: 0 })).then(() => (outcome = "none"), ({ reason }) => (outcome = reason));
+  for (; !outcome && now < 100_000; now += 100) {
+    await new Promise(setImmediate);
+    for (const timer of timers) if (timer.at <= now && timers.delete(timer)) timer.run();
+  }
+  t.mock.reset();
+  return outcome;
+}
+
+test("only a stalled response times out", async (t) => {
+  for (const [seconds, reason] of [[0.5, "none"], [2, "Unreachable"]]) {
+    const bytes = [...Buffer.from('{"count": 1}')];
+    const send = (body) => (bytes.length > 0 ? body.enqueue(Uint8Array.of(bytes.shift())) : body.close());
+    const respond = async (_, wait) => new Response(new ReadableStream({ pull: (body) => wait(seconds).then(() => send(body)) }));
+    assert.equal(await simulated(t, respond, (atoll) => atoll.count("c")), reason);
+  }
+});
+
+test("a large upload continues for a bounded time while the server responds to probes", async (t) => {
+  for (const [PUT, POST, reason] of [[20, 0, "none"], [20, 20, "OutcomeUnknown"], [90, 0, "OutcomeUnknown"]]) {
+    const respond = (method, wait) => wait({ PUT, POST }[method]).then(() => new Response("{}"));
+    assert.equal(await simulated(t, respond, (atoll) => atoll.put("c", "k", new Uint8Array(200_000))), reason);
+  }
 });
 
 test("the Python tests pass", () => promisify(execFile)(PYTHON, [here("native.py")], { env: {}, timeout: 120_000 }));

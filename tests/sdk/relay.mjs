@@ -9,7 +9,7 @@ export async function relay(story, target) {
     losing: 0,
     /** Answers as a proxy that has no node. */
     isDown: false,
-    /** Return "hold" to leave a request without a response, or a reason to reject the request. */
+    /** Return "hold" to leave a request without a response, a reason to reject the request, or a response: `status`, `headers` and `body`. */
     intercept: (_request) => undefined,
     /** Every request so far: `method`, `url`, `headers`, `body`, `isOpen`, the client's `port`, and the node's `status`. */
     log: [],
@@ -27,6 +27,7 @@ export async function relay(story, target) {
     way.requests = way.log.push(entry);
     const reason = await way.intercept(entry);
     if (reason === "hold") return;
+    if (reason?.body !== undefined) return answer.writeHead(reason.status ?? 200, reason.headers).end(reason.body);
     if (reason) return answer.writeHead(503).end(JSON.stringify({ reason, detail: "injected by the relay" }));
     if (way.isDown) return answer.writeHead(502).end("no upstream");
     // Without this header, Node.js sends `close`, and the node's response would close the client's connection too.

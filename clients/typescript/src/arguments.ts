@@ -13,8 +13,8 @@ const HEADERS = new Map([
   ["consistency", "atoll-consistency"],
   ["traceparent", "traceparent"],
 ]);
-const FLAGS = ["count", "deleted", "follow", "reverse", "siblings", "values", "versions"];
-const NO_ETAG = "ifMatch has no value: take it from an item returned by `get` or `getMany`, or omit it to write unconditionally";
+const FLAGS = ["count", "delete", "deleted", "follow", "reverse", "siblings", "values", "versions", "writes"];
+const NO_ETAG = "ifMatch has no value: omit it to write unconditionally, or use `get`: changes, and listings from nodes before 0.4.0, have no ETags";
 
 /** Unlike `instanceof`, this also recognizes values from another realm, such as a test sandbox. */
 const kindOf = (value: unknown) => Object.prototype.toString.call(value).slice(8, -1);
@@ -32,7 +32,7 @@ function rejection(reason: string, detail: string): AtollError {
 }
 
 /** Accepts identifiers such as numbers and objects with their own `toString`, but no value whose text would be accidental. */
-function text(name: string, value: unknown): string {
+export function text(name: string, value: unknown): string {
   if (typeof value === "string" && /\p{Surrogate}/u.test(value)) throw new TypeError(`${name} contains an unpaired surrogate`);
   if (typeof value === "string") return value;
   const hasText = typeof value === "object" && value !== null && !String(value).startsWith("[object ");
@@ -62,6 +62,10 @@ export function queryOf(options: object): Record<string, string> {
     if (HEADERS.has(name) || name === "timeoutMs" || name === "signal" || (value == null && name !== "equals")) continue;
     if (FLAGS.includes(name)) {
       if (flag(name, value)) query[name] = "true";
+    } else if (name === "filter") {
+      query[name] = selector(name, value);
+    } else if (name === "fields" || name === "ids") {
+      query[name] = commaSeparated(name, value);
     } else if (["equals", "from", "to"].includes(name)) {
       if (value === undefined || /^[[{]/.test(encoded(value))) throw new TypeError(`${name} must be a string, a number, a boolean or null`);
       query[name] = encoded(value);
@@ -70,6 +74,20 @@ export function queryOf(options: object): Record<string, string> {
     }
   }
   return query;
+}
+
+/** Rejects members that JSON would omit, because the selector would then match more. */
+export function selector(name: string, root: unknown): string {
+  if (kindOf(root) !== "Object") throw new TypeError(`${name} must be a selector such as { state: "held" }, not ${kindOf(root)}`);
+  return encoded(root, { keepsAll: true });
+}
+
+/** Keeps the caller's escapes, and escapes what would split or join names. */
+function commaSeparated(name: string, values: unknown): string {
+  if (!Array.isArray(values) || values.length === 0 || values.some((value) => typeof value !== "string")) {
+    throw new TypeError(`${name} must be a non-empty array of strings`);
+  }
+  return values.map((value) => text(name, value).replace(/\\(.)|([,\\])/gs, "\\$1$2")).join(",");
 }
 
 export function flag(name: string, value: unknown): boolean {
@@ -89,10 +107,11 @@ export function milliseconds(name: string, value: unknown): number {
 }
 
 /** Like `JSON.stringify`, but rejects what that would turn into `null` or `{}`. In a patch, `null` deletes a field. */
-export function encoded(root: unknown): string {
+export function encoded(root: unknown, { keepsAll = false } = {}): string {
   const json: string | undefined = JSON.stringify(root, function (this: Record<string, unknown>, name, value: unknown) {
     const isInvalidDate = value === null && kindOf(this[name]) === "Date";
-    if (isInvalidDate || isLostInJson(value, Array.isArray(this))) {
+    const isOmitted = value === undefined || typeof value === "function";
+    if (isInvalidDate || (keepsAll && isOmitted) || isLostInJson(value, Array.isArray(this))) {
       const kind = isInvalidDate ? "an invalid Date" : typeof value === "number" ? value : kindOf(value);
       throw new TypeError(`${name ? `member ${JSON.stringify(name)}` : "the value"} cannot be represented in JSON: ${kind}`);
     }
@@ -129,6 +148,7 @@ export function isJson(mediaType: string): boolean {
 /** The server rejects unknown members, but would read a null or missing `ifMatch` as no condition. */
 export function batchOperation(operation: BatchOperation): object {
   if ("ifMatch" in operation && operation.ifMatch == null && operation.ifNoneMatch == null) throw new TypeError(NO_ETAG);
+  if ("if" in operation) selector("if", operation.if);
   if (Object.values(operation).some((member) => typeof member === "function")) throw new TypeError("a member of a batch operation is a function");
   if ("create" in operation && bytesOf(operation.create)) throw new TypeError('create accepts only JSON: use put with ifNoneMatch: "*"');
   const bytes = "put" in operation && !("putBase64" in operation) && bytesOf(operation.put);

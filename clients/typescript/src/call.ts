@@ -22,6 +22,7 @@ export interface Call {
   repeat?: "same region" | "never";
   /** How the response body is read. A stream is left to the caller. Default: as text. */
   reads?: "bytes" | "stream";
+  omitsSession?: boolean;
 }
 
 /** The deadline and cancellation of one method call, which can make several requests. */

@@ -1,14 +1,18 @@
 // The public methods.
-import { bytesOf, checkNames, content, encoded, keyPath, keysPath, limitOf, queryOf, segment } from "./arguments.js";
+import { bytesOf, checkNames, content, encoded, keyPath, keysPath, limitOf, queryOf, segment, text } from "./arguments.js";
+import { Limits } from "./call.js";
+import type { CollectionTable, ConflictDetail, ConflictSearch, ElementChange, ElementPage, KeyCopy, KeySummary, ResolutionPreview } from "./inspection-types.js";
+import { PREVIEW, type PreviewOptions, SEARCH, type SearchOptions, inspect } from "./inspection.js";
 import type { Advice, Conflict, ConflictsOptions, Question, SettleOptions, Settled } from "./ledger.js";
 import { conflicts, lookUp, settle } from "./ledger.js";
-import type { BatchOperation, BulkOptions, CallOptions, FindOptions, GetOptions, ListOptions, Paging, ReadOptions, Scalar, TextOptions, UpdateOptions } from "./options.js";
-import { BULK, CHANGES, FIND, GET, LIST, PAGING, READ, TEXT, WRITE } from "./options.js";
-import { type KeyPairs, PAGE_SIZE, fetchPage, listed, read, readKey } from "./reads.js";
+import type { BatchOperation, BulkOptions, CallOptions, FindOptions, GetOptions, KeyWriteOptions, ListOptions } from "./options.js";
+import type { Paging, Projection, ReadOptions, Scalar, SubscribeOptions, TextOptions, UpdateOptions } from "./options.js";
+import { BULK, CALL, CHANGES, FIND, GET, LIST, PAGING, READ, SUBSCRIBE, TEXT, WRITE } from "./options.js";
+import { type KeyPairs, PAGE_SIZE, fetchPage, keyRefs, listed, read, readKey } from "./reads.js";
 import { type Credentials, type Options, Regions } from "./regions.js";
 import { optional, stream, total } from "./responses.js";
-import { type Change, type ChangesOptions, type Item, type Page, type Receipt, type Shown, type WriteOptions, changeOf } from "./shapes.js";
-import { type Chooser, type Updater, batchCall, idempotent, resolve, resolveThrough, update, write } from "./writes.js";
+import { type Change, type ChangesOptions, type FeedEvent, type Item, type Page, type Receipt, type Shown, type WriteOptions, changeOf } from "./shapes.js";
+import { type Chooser, type Updater, batchCall, conditional, idempotent, resolve, resolveThrough, update, write } from "./writes.js";
 
 /** One store. */
 export class Client {
@@ -49,20 +53,20 @@ export class Client {
   }
 
   /** `value` is JSON or, for a Register, bytes of `mediaType`: an `ArrayBuffer` or a view of one. JSON is always stored as `application/json`. */
-  async put(collection: string, key: string, value: unknown, options: WriteOptions & CallOptions & { mediaType?: string } = {}): Promise<Receipt> {
-    checkNames(options, WRITE, "mediaType");
+  async put(collection: string, key: string, value: unknown, options: KeyWriteOptions & { mediaType?: string } = {}): Promise<Receipt> {
+    checkNames(options, WRITE, "if", "mediaType");
     const { mediaType, ...rest } = options;
-    return write(this.#regions, { method: "PUT", path: keyPath(collection, key), options: rest, ...content(value, bytesOf(value) && mediaType) });
+    return write(this.#regions, { method: "PUT", path: keyPath(collection, key), ...conditional(rest), ...content(value, bytesOf(value) && mediaType) });
   }
 
   /** Changes these fields of a Document; `null` removes one. */
-  async patch(collection: string, key: string, fields: object, options: WriteOptions & CallOptions = {}): Promise<Receipt> {
-    return write(this.#regions, { method: "PATCH", path: keyPath(collection, key), options, body: encoded(fields) });
+  async patch(collection: string, key: string, fields: object, options: KeyWriteOptions = {}): Promise<Receipt> {
+    return write(this.#regions, { method: "PATCH", path: keyPath(collection, key), ...conditional(options), body: encoded(fields) });
   }
 
   /** Changes a Counter, Set or Map, as in `{ increment: 1 }`. */
-  async operate(collection: string, key: string, operations: object, options: WriteOptions & CallOptions = {}): Promise<Receipt> {
-    return write(this.#regions, { method: "POST", path: `${keyPath(collection, key)}/ops`, options, body: encoded(operations) });
+  async operate(collection: string, key: string, operations: object, options: KeyWriteOptions = {}): Promise<Receipt> {
+    return write(this.#regions, { method: "POST", path: `${keyPath(collection, key)}/ops`, ...conditional(options), body: encoded(operations) });
   }
 
   /** Writes under a generated key, and returns that key. */
@@ -74,8 +78,8 @@ export class Client {
   }
 
   /** Returns whether the key existed. */
-  async delete(collection: string, key: string, options: WriteOptions & CallOptions = {}): Promise<boolean> {
-    return (await optional(this.#regions, idempotent({ method: "DELETE", path: keyPath(collection, key), options }))) !== undefined;
+  async delete(collection: string, key: string, options: KeyWriteOptions = {}): Promise<boolean> {
+    return (await optional(this.#regions, idempotent({ method: "DELETE", path: keyPath(collection, key), ...conditional(options) }))) !== undefined;
   }
 
   /** Deletes the keys with this prefix, one page at a time, and returns their number. An error can leave some keys deleted. */
@@ -103,9 +107,9 @@ export class Client {
     return resolve(this.#regions, collection, key, choose, options);
   }
 
-  /** Iterates in order of key, or of the indexed `field`. */
-  items<T = unknown>(collection: string, options: ListOptions & Paging = {}): AsyncGenerator<Item<T>> {
-    checkNames(options, LIST, PAGING);
+  /** Iterates in order of key, or of the index that is used. */
+  items<T = unknown>(collection: string, options: ListOptions & Paging & Projection = {}): AsyncGenerator<Item<T>> {
+    checkNames(options, LIST, PAGING, "fields");
     return listed(this.#regions, collection, { ...options, values: true });
   }
 
@@ -116,14 +120,14 @@ export class Client {
   }
 
   /** Iterates over Documents whose indexed `field` has this value. `from` and `to` bound the second field of a compound index. */
-  find<T = unknown>(collection: string, field: string, equals: Scalar, options: FindOptions & Paging = {}): AsyncGenerator<Item<T>> {
-    checkNames(options, FIND, PAGING);
+  find<T = unknown>(collection: string, field: string, equals: Scalar, options: FindOptions & Paging & Projection = {}): AsyncGenerator<Item<T>> {
+    checkNames(options, FIND, PAGING, "fields");
     return listed(this.#regions, collection, { ...options, field, equals, values: true });
   }
 
   /** Returns one page of `items`. To continue, repeat the call with the page's `next` as `start`. */
-  async page<T = unknown>(collection: string, options: ListOptions & Pick<Paging, "limit"> = {}): Promise<Page<T>> {
-    checkNames(options, LIST, "limit");
+  async page<T = unknown>(collection: string, options: ListOptions & Pick<Paging, "limit"> & Projection = {}): Promise<Page<T>> {
+    checkNames(options, LIST, "limit", "fields");
     return fetchPage(this.#regions, collection, { ...options, limit: options.limit ?? PAGE_SIZE, values: true });
   }
 
@@ -140,6 +144,22 @@ export class Client {
     const filters = { since: options.since || null, collection: options.collection || null, prefix: options.prefix || null };
     const query = queryOf({ ...options, ...filters, limit: limit <= PAGE_SIZE ? limit : null });
     for await (const line of stream<Shown & Change>(this.#regions, { method: "GET", path: "/v1/changes", options, query }, limit)) yield changeOf<T>(line);
+  }
+
+  /**
+   * Iterates over a snapshot and then its changes, without a gap. Without `follow`, the last event is `caughtUp`.
+   * A `reset` can come at any time: discard the copy. To resume later, store each `cursor` atomically with its event, and pass it as `since`.
+   */
+  async *subscribe<T = unknown>(collection: string, options: SubscribeOptions = {}): AsyncGenerator<FeedEvent<T>> {
+    checkNames(options, SUBSCRIBE);
+    const query = queryOf({ ...options, since: options.since || null, collection: text("collection", collection), snapshot: "true" });
+    const lines = stream<Shown & Change & { event: string; time: string }>(this.#regions, { method: "GET", path: "/v1/changes", options, query }, Infinity);
+    for await (const line of lines) {
+      yield { ...changeOf<T>(line), event: line.event, time: new Date(line.time) };
+      if (line.event === "caughtUp" && !query.follow) return;
+    }
+    // A cancelled snapshot must not look complete.
+    new Limits({ signal: options.signal }).check();
   }
 
   /** Iterates over the conflict ledger. */
@@ -166,6 +186,55 @@ export class Client {
   async advice(options: ReadOptions & Pick<ConflictsOptions, "collection" | "since"> = {}): Promise<Advice> {
     checkNames(options, READ, "collection", "since");
     return JSON.parse((await this.#regions.send({ method: "GET", path: "/v1/advice", options, query: queryOf(options) })).text);
+  }
+
+  /** Returns one page of the ledger, newest first. A page can be empty without being the last. */
+  async searchConflicts(options: SearchOptions & { collection?: string; values?: boolean } = {}): Promise<ConflictSearch> {
+    checkNames(options, SEARCH, "collection", "values");
+    return inspect(this.#regions, "conflicts", options);
+  }
+
+  /** Returns a conflict with its resolution and the caller's possible actions, or throws `NotFound`. */
+  async inspectConflict(id: string, options: CallOptions = {}): Promise<ConflictDetail> {
+    checkNames(options, CALL);
+    return inspect(this.#regions, `conflicts/${segment("id", id)}`, options);
+  }
+
+  /** Shows what `take` or `delete` would do to one page of conflicts. To apply the preview, pass its places to `settle`. */
+  async previewResolutions(collection: string, options: PreviewOptions): Promise<ResolutionPreview> {
+    checkNames(options, PREVIEW);
+    return inspect(this.#regions, "resolutions", { ...options, collection });
+  }
+
+  /** Lists collections with their settings and sizes. While a row has `counting`, repeat the call to continue the count. */
+  async inspectCollections(options: ReadOptions & { collection?: string } = {}): Promise<CollectionTable> {
+    checkNames(options, READ, "collection");
+    return inspect(this.#regions, "collections", options);
+  }
+
+  /** Describes `[collection, key]` pairs of Redis keys or CouchDB documents, in the same order. */
+  async inspectKeys(keys: KeyPairs, options: ReadOptions = {}): Promise<KeySummary[]> {
+    checkNames(options, READ);
+    return JSON.parse((await this.#regions.send({ method: "POST", path: "/v1/inspect/keys", options, body: keyRefs(keys) })).text).items;
+  }
+
+  /** Reads a key in every region. */
+  async inspectCopies(collection: string, key: string, options: CallOptions = {}): Promise<KeyCopy[]> {
+    checkNames(options, CALL);
+    return (await inspect<{ regions: KeyCopy[] }>(this.#regions, "copies", { ...options, collection, key })).regions;
+  }
+
+  /** Returns one page of a Redis key. To continue, pass `next` as `start`. */
+  async listElements(collection: string, key: string, options: ReadOptions & { start?: string; limit?: number } = {}): Promise<ElementPage> {
+    checkNames(options, READ, "start", "limit");
+    return inspect(this.#regions, "elements", { ...options, collection, key });
+  }
+
+  /** Sets or removes one element, if the Redis key still has the tag. A lost response throws `OutcomeUnknown`. */
+  async changeElement(change: ElementChange, options: BulkOptions = {}): Promise<Receipt> {
+    checkNames(options, BULK);
+    const answer = await this.#regions.send({ method: "POST", path: "/v1/inspect/elements", options, body: encoded(change), writes: true, repeat: "never" });
+    return JSON.parse(answer.text);
   }
 }
 

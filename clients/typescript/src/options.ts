@@ -1,7 +1,9 @@
 // The options of each method: their types, and the names that are accepted at run time.
-import type { WriteOptions } from "./shapes.js";
+import type { ChangesOptions, WriteOptions } from "./shapes.js";
 
 export type Scalar = string | number | boolean | null;
+/** Describes Documents, as in `{ price: { $lt: 50 } }`. */
+export type Selector = object;
 
 export interface CallOptions {
   /** For the whole call, including retries. For an iterator: for each page or connection. */
@@ -9,7 +11,7 @@ export interface CallOptions {
   signal?: AbortSignal;
   traceparent?: string;
 }
-const CALL = ["timeoutMs", "signal", "traceparent"];
+export const CALL = ["timeoutMs", "signal", "traceparent"];
 
 export interface ReadOptions extends CallOptions {
   consistency?: "leader" | "session" | "any" | "home";
@@ -41,8 +43,9 @@ export interface FindOptions extends ReadOptions {
   /** The first key, or the `next` of a page. */
   start?: string;
   reverse?: boolean;
+  filter?: Selector;
 }
-export const FIND = [...READ, "from", "to", "start", "reverse"];
+export const FIND = [...READ, "from", "to", "start", "reverse", "filter"];
 
 export interface ListOptions extends FindOptions {
   prefix?: string;
@@ -54,6 +57,11 @@ export interface ListOptions extends FindOptions {
   equals?: Scalar;
 }
 export const LIST = [...FIND, "prefix", "end", "deleted", "field", "equals"];
+
+export interface Projection {
+  /** Return only these fields of each Document, such as `place.row`. */
+  fields?: readonly string[];
+}
 
 export interface Paging {
   /** Results per request. */
@@ -69,8 +77,16 @@ export const BULK = [...CALL, "writeConcern"];
 export interface UpdateOptions extends BulkOptions, ReadOptions, Pick<WriteOptions, "expiresAfter"> {}
 export const UPDATE = [...BULK, "consistency", "expiresAfter"];
 
+export interface KeyWriteOptions extends WriteOptions, CallOptions {
+  /** Write only if the Document exists and matches. */
+  if?: Selector;
+}
 export const WRITE = [...BULK, "ifMatch", "ifNoneMatch", "context", "expiresAfter", "idempotencyKey"];
-export const CHANGES = [...READ, "since", "collection", "prefix", "values", "follow", "limit"];
+
+export const CHANGES = [...READ, "since", "collection", "prefix", "values", "writes", "follow", "limit"];
+
+export interface SubscribeOptions extends ReadOptions, Pick<ChangesOptions, "since" | "prefix" | "writes" | "follow"> {}
+export const SUBSCRIBE = [...READ, "since", "prefix", "writes", "follow"];
 
 type KeyChange =
   | { put: unknown; mediaType?: string }
@@ -82,5 +98,5 @@ type KeyChange =
   | { touch: true };
 
 /** Any operation of a batch. One `create` in a batch can omit the key. */
-export type BatchOperation = { collection: string; expiresAt?: string | Date } & Omit<WriteOptions, "writeConcern" | "idempotencyKey"> &
+export type BatchOperation = { collection: string; expiresAt?: string | Date; if?: Selector } & Omit<WriteOptions, "writeConcern" | "idempotencyKey"> &
   (({ key: string } & KeyChange) | { key?: string; create: unknown });

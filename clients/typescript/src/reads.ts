@@ -1,21 +1,25 @@
 // Reads of keys and listings.
 import { encoded, isJson, keyPath, keysPath, limitOf, queryOf } from "./arguments.js";
-import { Limits } from "./call.js";
-import type { GetOptions, ListOptions, Paging, ReadOptions, TextOptions } from "./options.js";
-import type { Regions } from "./regions.js";
+import { type Call, Limits } from "./call.js";
+import { AtollError } from "./errors.js";
+import type { GetOptions, ListOptions, Paging, Projection, ReadOptions, TextOptions } from "./options.js";
+import type { Answer, Regions } from "./regions.js";
 import { optional } from "./responses.js";
 import { Item, type Page, type Shown } from "./shapes.js";
 
 export const PAGE_SIZE = 1000;
 
 export type KeyPairs = readonly (readonly [collection: string, key: string])[];
-type Listing = ListOptions & Paging & { values?: boolean };
+type Listing = ListOptions & Paging & Projection & { values?: boolean };
 
 export async function read<T>(regions: Regions, keys: KeyPairs, options: ReadOptions, limits?: Limits): Promise<(Item<T> | undefined)[]> {
-  if (!Array.isArray(keys) || !keys.every((pair) => Array.isArray(pair) && pair.length === 2)) throw new TypeError("keys must be [collection, key] pairs");
-  const body = encoded({ keys: keys.map(([collection, key]) => ({ collection, key })) });
-  const { response, text } = await regions.send({ method: "POST", path: "/v1/read", options, body }, limits);
+  const { response, text } = await regions.send({ method: "POST", path: "/v1/read", options, body: keyRefs(keys) }, limits);
   return JSON.parse(text).items.map((shown: Shown) => (shown.found ? new Item<T>(shown, response.headers.get("atoll-context")) : undefined));
+}
+
+export function keyRefs(keys: KeyPairs): string {
+  if (!Array.isArray(keys) || !keys.every((pair) => Array.isArray(pair) && pair.length === 2)) throw new TypeError("keys must be [collection, key] pairs");
+  return encoded({ keys: keys.map(([collection, key]) => ({ collection, key })) });
 }
 
 /** Reads with a GET, which has more options than /v1/read, and returns the metadata in headers. */
@@ -55,10 +59,22 @@ export async function* listed<T>(regions: Regions, collection: string, { page, l
 }
 
 export async function fetchPage<T>(regions: Regions, collection: string, options: Omit<Listing, "page">): Promise<Page<T>> {
-  const { response, text } = await regions.send({ method: "GET", path: keysPath(collection), options, query: queryOf(options) });
-  const body: { items: Shown[]; deleted?: string[]; next?: string | null } = JSON.parse(text);
+  const { response, text } = await sendListing(regions, { method: "GET", path: keysPath(collection), options, query: queryOf(options) });
+  const body: { items: Shown[]; deleted?: string[]; next?: string | null; scanned?: number; index?: string } = JSON.parse(text);
   const [deleted, context] = [new Set(body.deleted), response.headers.get("atoll-context")];
-  return { items: body.items.map((shown) => new Item<T>(shown, context, deleted.has(shown.key))), next: body.next ?? undefined };
+  const items = body.items.map((shown) => new Item<T>(shown, context, deleted.has(shown.key)));
+  return { items, next: body.next ?? undefined, scanned: body.scanned, index: body.index };
+}
+
+/** Asks for ETags along with values. Nodes before 0.4.0 reject that parameter, and their items have no ETag. */
+async function sendListing(regions: Regions, call: Call): Promise<Answer> {
+  const limits = new Limits(call.options);
+  try {
+    if (call.query?.values) return await regions.send({ ...call, query: { ...call.query, etags: "true" } }, limits);
+  } catch (error) {
+    if (!(error instanceof AtollError && error.reason === "InvalidValue" && error.detail.includes("etags"))) throw error;
+  }
+  return regions.send(call, limits);
 }
 
 /** Without quotes, as in response bodies. */

@@ -4,6 +4,7 @@
 import { JSON_TYPE, checkNames, header, headersOf, milliseconds } from "./arguments.js";
 import { Backoff, type Call, Limits } from "./call.js";
 import { AtollError } from "./errors.js";
+import { StallTimer } from "./progress.js";
 import { NEVER, type Server, Servers, type Skipped } from "./servers.js";
 import { merged } from "./session.js";
 
@@ -17,7 +18,8 @@ const UNKNOWN = ["OutcomeUnknown", "Internal", "StorageFailed"];
 const UNSENT = ["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "UND_ERR_CONNECT_TIMEOUT"];
 /** A node waits so long for a session, and again for a write concern. */
 const WAIT_MS = 5000;
-const ANSWER_MS = 12_000;
+/** For the start of a response, and then for each chunk. */
+const STALL_MS = 12_000;
 const PROBE_MS = 3000;
 /** Unlike /readyz, an empty read also shows whether the region has caught up with the session. */
 const PROBE: Call = { method: "POST", path: "/v1/read", options: { consistency: "leader" }, body: '{"keys":[]}' };
@@ -162,12 +164,13 @@ export class Regions {
     const headers = new Headers({ "atoll-timeout": `${Math.floor(Math.min(WAIT_MS, ms / 2))}ms`, ...headersOf(call.options), ...credentials });
     if (call.body !== undefined) headers.set("content-type", call.mediaType ?? JSON_TYPE);
     const session = this.pool.onMove === "wait" ? this.session : this.#sessionByRegion[server.region];
-    if (session) headers.set("atoll-session", header("session", session, "InvalidToken"));
+    if (session && !call.omitsSession) headers.set("atoll-session", header("session", session, "InvalidToken"));
     const [abort, started] = [new AbortController(), performance.now()];
     // The call's own deadline must expire before this timer, which counts against the server.
-    const timer = setTimeout(() => abort.abort(), limits.remainingMs === Infinity ? Math.min(ANSWER_MS, ms + 1000) : ANSWER_MS);
+    const timer = new StallTimer(limits.remainingMs === Infinity ? Math.min(STALL_MS, ms + 1000) : STALL_MS, () => abort.abort());
+    timer.start(call.body?.length ?? 0, () => this.#isAlive(server, credentials));
     try {
-      const answer = await limits.race(request(this.pool.fetch, call, server, headers, abort.signal));
+      const answer = await limits.race(request(this.pool.fetch, call, server, headers, abort.signal, timer));
       this.#record(call, answer, started);
       return answer;
     } catch (error) {
@@ -182,7 +185,7 @@ export class Regions {
       const reason = call.writes && !UNSENT.includes(code) ? "OutcomeUnknown" : "Unreachable";
       throw new AtollError(reason, `no response from ${server.address}: ${code || String(error)}`, {}, error);
     } finally {
-      clearTimeout(timer);
+      timer.stop();
     }
   }
 
@@ -199,22 +202,27 @@ export class Regions {
 
   async #probe(server: Server, credentials: Record<string, string>): Promise<void> {
     if (server.probedUntil > performance.now()) return;
-    server.probedUntil = performance.now() + ANSWER_MS;
+    server.probedUntil = performance.now() + STALL_MS;
+    await this.#isAlive(server, credentials);
+    server.probedUntil = NEVER;
+  }
+
+  async #isAlive(server: Server, credentials: Record<string, string>): Promise<boolean> {
     // The exchange records a failure, and no caller is waiting for the error.
     await this.#exchange(PROBE, server, credentials, PROBE_MS, new Limits({})).catch(() => {});
-    server.probedUntil = NEVER;
+    return server.failedAt === NEVER;
   }
 }
 
-async function request(send: typeof fetch, call: Call, server: Server, headers: Headers, signal: AbortSignal): Promise<Answer> {
+async function request(send: typeof fetch, call: Call, server: Server, headers: Headers, signal: AbortSignal, timer: StallTimer): Promise<Answer> {
   const query = String(new URLSearchParams(call.query));
   const response = await send(server.address + call.path + (query && `?${query}`), { method: call.method, headers, body: call.body as BodyInit, signal });
   if (!response.ok && !(response.status === 300 && response.headers.has("atoll-context"))) {
-    const text = await response.text();
+    const text = await timer.text(response);
     return { response, text, server, refusal: refusalOf(response.status, text, call, server) };
   }
-  if (call.reads === "bytes") return { response, text: "", bytes: new Uint8Array(await response.arrayBuffer()), server };
-  return { response, text: call.reads === "stream" ? "" : await response.text(), server };
+  if (call.reads === "bytes") return { response, text: "", bytes: await timer.bytes(response), server };
+  return { response, text: call.reads === "stream" ? "" : await timer.text(response), server };
 }
 
 /** A healthy server reports the two exceptions when it cannot reach another region. */

@@ -6,6 +6,8 @@ import type { Answer, Regions } from "./regions.js";
 const RECONNECT_MS = 200;
 /** A stream that has nothing to say sends an empty line every 20 s. */
 const SILENCE_MS = 45_000;
+/** A subscription has a heartbeat every 5 s. */
+const SUBSCRIPTION_SILENCE_MS = 20_000;
 
 export async function optional(regions: Regions, call: Call): Promise<Answer | undefined> {
   try {
@@ -40,26 +42,29 @@ export async function total(regions: Regions, call: Call, member: "count" | "del
  */
 export async function* stream<T>(regions: Regions, call: Call, limit: number): AsyncGenerator<T> {
   const [query, { signal }] = [{ ...call.query }, call.options];
+  const isSubscription = "snapshot" in query;
   while (limit > 0 && !signal?.aborted) {
     const answer = await regions.send({ ...call, query, reads: "stream" }).catch((error) => (signal?.aborted ? undefined : Promise.reject(error)));
     if (!answer) return;
     const cursor = answer.response.headers.get("atoll-cursor");
     if (cursor) query.since = cursor;
+    // A subscription's cursor replaces the session, which would wait for the writes of a failed region.
+    call = { ...call, omitsSession: isSubscription };
     const body = { isWhole: false };
-    for await (const line of lines(answer.response, body, signal)) {
+    for await (const line of lines(answer.response, body, isSubscription ? SUBSCRIPTION_SILENCE_MS : SILENCE_MS, signal)) {
       const row = JSON.parse(line);
       if (row.cursor) query.since = row.cursor;
       yield row;
       if (--limit === 0 || signal?.aborted) return;
     }
-    if (signal?.aborted || (body.isWhole && !query.follow)) return;
+    if (signal?.aborted || (body.isWhole && !query.follow && !isSubscription)) return;
     regions.skip(answer.server);
     await new Limits({ signal }).sleep(RECONNECT_MS);
   }
 }
 
 /** The lines that are not empty, until the body ends, breaks off or falls silent. */
-async function* lines(response: Response, stream: { isWhole: boolean }, signal?: AbortSignal): AsyncGenerator<string> {
+async function* lines(response: Response, stream: { isWhole: boolean }, silenceMs: number, signal?: AbortSignal): AsyncGenerator<string> {
   const [reader, decoder] = [response.body!.getReader(), new TextDecoder()];
   let [rest, isStopped] = ["", false];
   const stop = () => {
@@ -69,11 +74,11 @@ async function* lines(response: Response, stream: { isWhole: boolean }, signal?:
   signal?.addEventListener("abort", stop);
   try {
     while (!signal?.aborted) {
-      const silence = setTimeout(stop, SILENCE_MS);
+      const silence = setTimeout(stop, silenceMs);
       const chunk = await reader.read().catch(() => undefined);
       clearTimeout(silence);
       if (!chunk || chunk.done) {
-        stream.isWhole = chunk !== undefined && !isStopped;
+        stream.isWhole = chunk !== undefined && !isStopped && !rest.startsWith("{");
         return;
       }
       const parts = decoder.decode(chunk.value, { stream: true }).split("\n");

@@ -1,6 +1,9 @@
 // What calls take and give.
 import { AtollError } from "./errors.js";
 
+/** The latest time that servers accept. Nodes before 0.4.0 can report a later expiry, which a Redis client has set. */
+const LATEST_TIME = "9999-12-30T22:00:00.000Z";
+
 export interface WriteOptions {
   /** An item's `etag`, or `*` for any value. */
   ifMatch?: string;
@@ -24,6 +27,8 @@ export interface ChangesOptions {
   collection?: string;
   prefix?: string;
   values?: boolean;
+  /** Include what each change wrote. */
+  writes?: boolean;
   follow?: boolean;
   /** Ends the iteration. */
   signal?: AbortSignal;
@@ -47,6 +52,10 @@ export interface Page<T = unknown> {
   items: Item<T>[];
   /** The `start` of the next page. Absent on the last page. */
   next?: string;
+  /** With a filter: the number of keys that this page examined. */
+  scanned?: number;
+  /** With a filter: the index that was used, if any. */
+  index?: string;
 }
 
 /** One of several concurrent versions. */
@@ -67,6 +76,26 @@ export interface Change<T = unknown> {
   cursor: string;
   /** With `values`: what the key holds by now. */
   item?: Item<T>;
+  /** With `writes`: what the change wrote, unless it only reports the key's state. */
+  writes?: Write[];
+}
+
+/** One step of what a change wrote. A write can lose a conflict, so use the change's `item` to maintain a copy. */
+export interface Write {
+  /** Such as `set`, `remove` or `increment`. */
+  op: string;
+  /** A JSON Pointer, which is empty for the whole value. */
+  path: string;
+  /** JSON, or a `Uint8Array` of `mediaType`. */
+  value?: unknown;
+  mediaType?: string;
+}
+
+/** An event of `subscribe`. Only a `change` has a key. */
+export interface FeedEvent<T = unknown> extends Change<T> {
+  /** For `progress` and unknown events, only store the cursor. */
+  event: "reset" | "change" | "snapshotEnd" | "caughtUp" | "progress" | (string & {});
+  time: Date;
 }
 
 interface ShownValue {
@@ -89,7 +118,7 @@ export class Item<T = unknown> {
   readonly key: string;
   /** Empty unless the collection keeps concurrent versions, and there are some. */
   readonly siblings: Sibling<T>[];
-  /** Set only by `get` and `getMany`. */
+  /** Absent in the change feed, and in listings from nodes before 0.4.0. */
   readonly etag?: string;
   readonly context?: string;
   /** Of a value that is bytes. */
@@ -105,7 +134,7 @@ export class Item<T = unknown> {
     this.etag = shown.etag;
     this.context = context ?? undefined;
     this.mediaType = shown.mediaType;
-    this.expiresAt = shown.expiresAt === undefined ? undefined : new Date(shown.expiresAt);
+    this.expiresAt = shown.expiresAt === undefined ? undefined : expiryOf(shown.expiresAt);
     if (deleted) this.deleted = true;
     this.#value = valueOf<T>(shown);
   }
@@ -122,11 +151,16 @@ export class Item<T = unknown> {
 export function changeOf<T>(line: Shown & Change): Change<T> {
   const { collection, key, deleted, region, cursor } = line;
   const holds = "value" in line || "valueBase64" in line || "siblings" in line;
-  return { collection, key, deleted, region, cursor, item: holds ? new Item<T>(line, null) : undefined };
+  const writes = line.writes?.map((one) => ({ op: one.op, path: one.path, value: valueOf(one), mediaType: one.mediaType }));
+  return { collection, key, deleted, region, cursor, item: holds ? new Item<T>(line, null) : undefined, ...(writes && { writes }) };
 }
 
 export function fromBase64(text: string): Uint8Array {
   return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
+}
+
+function expiryOf(text: string): Date {
+  return new Date(/^\d{5}/.test(text) || text > LATEST_TIME ? LATEST_TIME : text);
 }
 
 function valueOf<T>(shown: ShownValue): T | undefined {

@@ -1,9 +1,9 @@
 // Writes, and the read-modify-write helpers.
-import { batchOperation, bytesOf, checkNames, encoded } from "./arguments.js";
+import { batchOperation, bytesOf, checkNames, encoded, selector } from "./arguments.js";
 import { Backoff, type Call, Limits } from "./call.js";
 import type { Client } from "./client.js";
 import { AtollError } from "./errors.js";
-import { type BatchOperation, UPDATE, type UpdateOptions, WRITE } from "./options.js";
+import { type BatchOperation, type KeyWriteOptions, UPDATE, type UpdateOptions, WRITE } from "./options.js";
 import { etagOf, read } from "./reads.js";
 import type { Regions } from "./regions.js";
 import type { Item, Receipt, Sibling } from "./shapes.js";
@@ -15,6 +15,13 @@ export async function write(regions: Regions, call: Call, limits?: Limits): Prom
   const { response, text } = await regions.send(idempotent(call), limits);
   const etag = etagOf(response);
   return { ...JSON.parse(text), ...(etag && { etag }) };
+}
+
+/** Moves `if` to the query. `null` and `undefined` are rejected, because they would remove the condition. */
+export function conditional(options: KeyWriteOptions): Pick<Call, "options" | "query"> {
+  checkNames(options, WRITE, "if");
+  const { if: condition, ...rest } = options;
+  return "if" in options ? { options: rest, query: { if: selector("if", condition) } } : { options };
 }
 
 export function idempotent(call: Call): Call {

@@ -1,6 +1,8 @@
 // Compares the requests that an SDK made with the OpenAPI document.
 
-const TAGS = ["data", "conflicts"];
+const TAGS = ["data", "conflicts", "inspect"];
+/** These describe nodes and users. */
+const NOT_DATA = ["inspectNodes", "listPendingRemovals"];
 /** The SDKs read the feed as NDJSON, not as server-sent events. */
 const EXEMPT = ["header last-event-id"];
 /** The bodies that an SDK builds. Values and `/ops` bodies are passed through. */
@@ -21,7 +23,7 @@ export function uncovered({ paths, components }, requests) {
   for (const [path, item] of Object.entries(paths)) {
     const pattern = new RegExp(`^${path.replaceAll(/\{\w+\}/g, "[^/?]+")}(\\?|$)`);
     for (const [method, { operationId: id, tags, parameters = [] }] of Object.entries(item)) {
-      if (!tags?.some((tag) => TAGS.includes(tag))) continue;
+      if (!tags?.some((tag) => TAGS.includes(tag)) || NOT_DATA.includes(id)) continue;
       const [schema, objectsOf] = BODIES[id] ?? [];
       required.add(id);
       for (const parameter of parameters) {

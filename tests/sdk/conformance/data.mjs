@@ -49,9 +49,10 @@ export default {
     for (let n = 0; n < 2; n++) await atoll("operate", ["votes", key, { increment: 10 }], { idempotencyKey: key });
     assert.equal(await atoll("value", ["votes", key], { consistency: null }), 13);
     await atoll("put", ["pages", key, "free"]);
-    const [{ etag }] = await atoll("items", ["pages"], { prefix: key, start: null, end: null, page: null, limit: null, reverse: null });
-    await rejects(atoll("put", ["pages", key, "sold"], { ifMatch: etag }), "InvalidHeader");
-    await rejects(atoll("batch", [[{ collection: "pages", key, put: "sold", ifMatch: etag }]]), "InvalidArgument");
+    const listing = { prefix: key, start: null, end: null, page: null, limit: null, reverse: null, filter: null, fields: null };
+    assert.deepEqual(keys(await atoll("items", ["pages"], listing)), [key]);
+    await rejects(atoll("put", ["pages", key, "sold"], { ifMatch: null }), "InvalidHeader");
+    await rejects(atoll("batch", [[{ collection: "pages", key, put: "sold", ifMatch: null }]]), "InvalidArgument");
     assert.equal(await atoll("value", ["pages", key]), "free");
   },
 
@@ -94,7 +95,8 @@ export default {
     ];
     const arity = {
       get: 2, getMany: 1, getText: 2, items: 1, keys: 1, find: 3, page: 1, count: 1, changes: 0, put: 3, patch: 3, operate: 3, create: 2,
-      delete: 2, deletePrefix: 2, update: 3, resolve: 3, conflicts: 0, conflict: 1, question: 1, settle: 1, advice: 0,
+      delete: 2, deletePrefix: 2, update: 3, resolve: 3, conflicts: 0, conflict: 1, question: 1, settle: 1, advice: 0, subscribe: 1,
+      searchConflicts: 0, inspectConflict: 1, previewResolutions: 1, inspectCollections: 0, inspectKeys: 1, inspectCopies: 2, listElements: 2, changeElement: 1,
     };
     for (const [name, args, options, reason = "InvalidArgument"] of calls) {
       await assert.rejects(atoll(name, args, options), { reason }, JSON.stringify([name, args, options]));

@@ -9,10 +9,11 @@ import threading
 from collections.abc import AsyncIterator, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import aclosing
+from datetime import datetime
 from itertools import islice
 from typing import Any
 
-from atoll import AsyncClient, AtollError, Change, Client, Item, Page, Receipt
+from atoll import AsyncClient, AtollError, Change, Client, Item, Page, Receipt, Write
 
 IS_ASYNC = sys.argv[1:] == ["async"]
 CALLBACKS = {
@@ -26,7 +27,7 @@ cancellations: dict[int, Any] = {}
 
 
 def snake_case(name: str) -> str:
-    return "from_" if name == "from" else re.sub("[A-Z]", lambda upper: "_" + upper[0].lower(), name.removesuffix("Ms"))
+    return f"{name}_" if name in ("from", "if") else re.sub("[A-Z]", lambda upper: "_" + upper[0].lower(), name.removesuffix("Ms"))
 
 
 def decode(value: dict[str, Any]) -> Any:
@@ -43,6 +44,10 @@ def encode(value: Any) -> Any:
             return {"key": value.key, "expires": value.expires_at and round(1000 * value.expires_at.timestamp()), **metadata, **shown}
         case Change() | Page():
             return vars(value)
+        case Write():
+            return {"op": value.op, "path": value.path, "value": value.value, "mediaType": value.media_type}
+        case datetime():
+            return value.isoformat()
         case Receipt():
             return {**vars(value), "seenBy": value.seen_by}
     raise NotImplementedError(value)

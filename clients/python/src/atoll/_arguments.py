@@ -3,7 +3,7 @@
 import base64
 import json
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from datetime import datetime
 from typing import Any
 from urllib.parse import quote
@@ -22,9 +22,9 @@ HEADERS = {
     "consistency": "atoll-consistency",
     "traceparent": "traceparent",
 }
-FLAGS = {"count", "deleted", "follow", "reverse", "siblings", "values", "versions"}
+FLAGS = {"count", "delete", "deleted", "follow", "reverse", "siblings", "values", "versions", "writes"}
 HEADER_VALUE = re.compile(r"[ -~]{1,16384}")
-MISSING = "is None: take it from an item returned by `get` or `get_many`, or omit it to write unconditionally"
+MISSING = "is None: omit it to write unconditionally, or use `get`: changes, and listings from nodes before 0.4.0, have no ETags"
 
 
 def check_names(options: Mapping[str, Any], accepted: type) -> None:
@@ -73,6 +73,10 @@ def query_of(options: Mapping[str, Any]) -> dict[str, str]:
         if name in FLAGS:
             if flag(name, value):
                 query[name] = "true"
+        elif name == "filter":
+            query[name] = encoded(selector(name, value)).decode()
+        elif name in ("fields", "ids"):
+            query[name] = comma_separated(name, value)
         elif name in ("equals", "from_", "to"):
             if not isinstance(value, str | int | float | None):
                 raise TypeError(f"{name} must be a string, a number, a boolean or None")
@@ -80,6 +84,26 @@ def query_of(options: Mapping[str, Any]) -> dict[str, str]:
         else:
             query[name] = value.decode() if isinstance(value, bytes) else text(name, value)
     return query
+
+
+def selector(name: str, value: object) -> dict[str, Any]:
+    if not isinstance(value, Mapping):
+        raise TypeError(f"{name} must be a selector such as {{'state': 'held'}}, not {type(value).__name__}")
+    return dict(value)
+
+
+def comma_separated(name: str, values: object) -> str:
+    """Keeps the caller's escapes, and escapes what would split or join names."""
+    if not isinstance(values, list | tuple) or not values or not all(isinstance(value, str) for value in values):
+        raise TypeError(f"{name} must be a non-empty list of strings")
+    return ",".join(re.sub(r"(?s)\\(.)|([,\\])", r"\\\1\2", value) for value in values)
+
+
+def key_refs(keys: Iterable[tuple[str, str]]) -> bytes:
+    pairs = list(keys)
+    if not all(isinstance(pair, tuple | list) and len(pair) == 2 for pair in pairs):
+        raise TypeError("keys must be (collection, key) pairs")
+    return encoded({"keys": [{"collection": collection, "key": key} for collection, key in pairs]})
 
 
 def flag(name: str, value: object) -> bool:
@@ -117,6 +141,8 @@ def batch_operation(operation: Mapping[str, Any]) -> dict[str, Any]:
     if operation.get("ifMatch", "") is None and operation.get("ifNoneMatch") is None:
         raise TypeError(f"ifMatch {MISSING}")
     result = {**operation}
+    if "if" in result:
+        result["if"] = selector("if", result["if"])
     if isinstance(result.get("put"), BINARY) and "putBase64" not in result:
         result["putBase64"] = base64.b64encode(bytes(result.pop("put"))).decode()
     if isinstance(result.get("expiresAt"), datetime):

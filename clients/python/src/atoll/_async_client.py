@@ -6,7 +6,7 @@ from typing import Any, Concatenate, ParamSpec, Self, TypeVar
 
 import httpx
 
-from . import _ledger, _reads, _writes
+from . import _feed, _inspection, _ledger, _reads, _writes
 from ._base import BaseClient
 from ._io import AsyncIo
 from ._regions import Regions
@@ -53,7 +53,8 @@ class AsyncClient(BaseClient[httpx.AsyncClient]):
     find = iterator(_reads.find)
     page = method(_reads.page)
     count = method(_reads.count)
-    changes = iterator(_reads.changes)
+    changes = iterator(_feed.changes)
+    subscribe = iterator(_feed.subscribe)
 
     put = method(_writes.put)
     patch = method(_writes.patch)
@@ -70,3 +71,12 @@ class AsyncClient(BaseClient[httpx.AsyncClient]):
     question = method(_ledger.question)
     settle = method(_ledger.settle)
     advice = method(_ledger.advice)
+
+    search_conflicts = method(_inspection.search_conflicts)
+    inspect_conflict = method(_inspection.inspect_conflict)
+    preview_resolutions = method(_inspection.preview_resolutions)
+    inspect_collections = method(_inspection.inspect_collections)
+    inspect_keys = method(_inspection.inspect_keys)
+    inspect_copies = method(_inspection.inspect_copies)
+    list_elements = method(_inspection.list_elements)
+    change_element = method(_inspection.change_element)

@@ -50,9 +50,14 @@ class Call:
     repeat: Literal["anywhere", "same region", "never"] = "anywhere"
     """Where a write that may have been applied can be sent again."""
     streams: bool = False
+    sends_session: bool = True
 
     def headers(self) -> dict[str, str]:
         return headers_of(self.options) | ({} if self.body is None else {"content-type": self.media_type})
+
+    @property
+    def is_subscription(self) -> bool:
+        return "snapshot" in self.query
 
     @property
     def may_wait(self) -> bool:

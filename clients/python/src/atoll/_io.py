@@ -8,7 +8,7 @@ import inspect
 import math
 import ssl
 import time
-from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine
 from contextlib import suppress
 from typing import Any, TypeVar, cast
 
@@ -24,6 +24,7 @@ Probe = Callable[[], Coroutine[Any, Any, None]]
 # request, so calls that may wait are kept apart from reads.
 POOL = httpx.Limits(max_connections=None, max_keepalive_connections=32)
 PROBE_DELAY_SECONDS = 0.1
+UPLOAD_CHUNK_BYTES = 1 << 15
 
 
 class BlockingIo:
@@ -92,6 +93,7 @@ class AsyncIo:
             raise TypeError("AsyncClient does not accept cancel: cancel the task instead")
         http = self._waits if call.may_wait else self._reads
         request = http.build_request(call.method, address + call.path, params=call.query, headers=headers, content=call.body, timeout=timeout)
+        request.stream = Upload(request.content)
 
         async def exchange() -> httpx.Response:
             response = await http.send(request, stream=call.streams)
@@ -142,6 +144,15 @@ class AsyncIo:
         if self._owns_http:
             await self._reads.aclose()
             await self._waits.aclose()
+
+
+class Upload(httpx.ByteStream):
+    """With asyncio, httpx applies the write timeout to each chunk as a whole. Small chunks make it measure a lack of progress."""
+
+    async def __aiter__(self) -> AsyncIterator[bytes]:
+        for body in self:
+            for start in range(0, len(body), UPLOAD_CHUNK_BYTES):
+                yield body[start : start + UPLOAD_CHUNK_BYTES]
 
 
 Io = BlockingIo | AsyncIo

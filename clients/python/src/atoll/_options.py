@@ -1,10 +1,13 @@
 """The keyword arguments of each method. These types also decide which names a method accepts at run time."""
 
 import threading
+from collections.abc import Mapping
 from datetime import datetime
 from typing import Any, Literal, Required, TypedDict
 
 Scalar = str | int | float | bool | None
+Selector = Mapping[str, Any]
+Names = list[str] | tuple[str, ...]
 
 
 class CallOptions(TypedDict, total=False):
@@ -42,6 +45,8 @@ class FindOptions(ReadOptions, total=False):
     start: str | None
     """The first key, or the `next` of a page."""
     reverse: bool | None
+    filter: Selector | None
+    """Only Documents that match, as in `{"price": {"$lt": 50}}`."""
 
 
 class ListOptions(FindOptions, total=False):
@@ -73,7 +78,15 @@ class WriteCallOptions(BulkOptions, total=False):
     idempotency_key: str | None
 
 
-class BatchOperation(TypedDict, total=False):
+class KeyWriteOptions(WriteCallOptions, total=False):
+    if_: Selector
+    """Write only if the Document exists and matches."""
+
+
+BatchCondition = TypedDict("BatchCondition", {"if": Selector}, total=False)
+
+
+class BatchOperation(BatchCondition, total=False):
     """Exactly one of `put`, `putBase64`, `create`, `patch`, `ops`, `delete`, `check` and `touch`."""
 
     collection: Required[str]

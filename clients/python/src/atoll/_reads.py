@@ -1,18 +1,20 @@
-"""Reads of keys, listings and the change feed."""
+"""Reads of keys and listings."""
 
 import base64
 from collections.abc import AsyncGenerator, Iterable, Mapping
 from contextlib import aclosing
+from dataclasses import replace
 from typing import Any, Unpack
 
 import httpx
 
-from ._arguments import JSON, check_names, encoded, key_path, keys_path, limit_of, query_of
+from ._arguments import JSON, check_names, key_path, key_refs, keys_path, limit_of, query_of
 from ._call import Call, Limits
-from ._options import FindOptions, GetOptions, ListOptions, ReadOptions, TextOptions
+from ._errors import AtollError
+from ._options import FindOptions, GetOptions, ListOptions, Names, ReadOptions, TextOptions
 from ._regions import Regions
-from ._responses import optional, pages, stream
-from ._shapes import Change, Item, Page
+from ._responses import optional, pages
+from ._shapes import Item, Page
 
 PAGE_SIZE = 1000
 
@@ -29,10 +31,7 @@ async def get(regions: Regions, /, collection: str, key: str, **options: Unpack[
 async def get_many(regions: Regions, /, keys: Iterable[tuple[str, str]], **options: Unpack[ReadOptions]) -> list[Item | None]:
     """Reads `(collection, key)` pairs from one snapshot, and returns the items in the same order."""
     check_names(options, ReadOptions)
-    pairs = list(keys)
-    if not all(isinstance(pair, tuple | list) and len(pair) == 2 for pair in pairs):
-        raise TypeError("keys must be (collection, key) pairs")
-    return await read(regions, pairs, options)
+    return await read(regions, keys, options)
 
 
 async def get_text(regions: Regions, /, collection: str, key: str, **options: Unpack[TextOptions]) -> Any:
@@ -45,20 +44,21 @@ async def get_text(regions: Regions, /, collection: str, key: str, **options: Un
 
 
 def items(
-    regions: Regions, /, collection: str, *, page: int | None = PAGE_SIZE, limit: int | None = None, **options: Unpack[ListOptions]
+    regions: Regions, /, collection: str, *, page: int | None = PAGE_SIZE, limit: int | None = None, fields: Names | None = None,
+    **options: Unpack[ListOptions],
 ) -> AsyncGenerator[Item, None]:
-    """Iterates over up to `limit` items, in order of key or of the indexed `field`."""
+    """Iterates over up to `limit` items, in order of key or of the index that is used. `fields` selects parts of each Document."""
     check_names(options, ListOptions)
-    return listed(regions, collection, {**options, "values": True}, page, limit_of(limit))
+    return listed(regions, collection, {**options, "values": True, "fields": fields}, page, limit_of(limit))
 
 
 def find(
     regions: Regions, /, collection: str, field: str, equals: Any, *, page: int | None = PAGE_SIZE, limit: int | None = None,
-    **options: Unpack[FindOptions],
+    fields: Names | None = None, **options: Unpack[FindOptions],
 ) -> AsyncGenerator[Item, None]:
     """Iterates over Documents whose indexed `field` has this value. `from_` and `to` bound the second field of a compound index."""
     check_names(options, FindOptions)
-    return items(regions, collection, field=field, equals=equals, page=page, limit=limit, **options)
+    return items(regions, collection, field=field, equals=equals, page=page, limit=limit, fields=fields, **options)
 
 
 async def keys(
@@ -71,10 +71,10 @@ async def keys(
             yield item.key
 
 
-async def page(regions: Regions, /, collection: str, *, limit: int | None = None, **options: Unpack[ListOptions]) -> Page:
+async def page(regions: Regions, /, collection: str, *, limit: int | None = None, fields: Names | None = None, **options: Unpack[ListOptions]) -> Page:
     """Returns one page of `items`. To continue, repeat the call with the page's `next` as `start`."""
     check_names(options, ListOptions)
-    return await fetch_page(regions, collection, {**options, "values": True, "limit": PAGE_SIZE if limit is None else limit})
+    return await fetch_page(regions, collection, {**options, "values": True, "fields": fields, "limit": PAGE_SIZE if limit is None else limit})
 
 
 async def count(regions: Regions, /, collection: str, **options: Unpack[ListOptions]) -> int:
@@ -84,23 +84,8 @@ async def count(regions: Regions, /, collection: str, **options: Unpack[ListOpti
     return sum([int(body["count"]) async for body in pages(regions, call, "start", Limits.of(options))])
 
 
-async def changes(
-    regions: Regions, /, *, since: str | None = None, collection: str | None = None, prefix: str | None = None, values: bool = False,
-    follow: bool = False, limit: int | None = None, **options: Unpack[ReadOptions],
-) -> AsyncGenerator[Change, None]:
-    """Iterates over the changes after a cursor, a session or `now`. After a lost connection, changes can repeat but are never missed."""
-    check_names(options, ReadOptions)
-    query = query_of({"since": since or None, "collection": collection or None, "prefix": prefix or None, "values": values, "follow": follow})
-    if limit_of(limit) <= PAGE_SIZE:
-        query["limit"] = str(limit)
-    async with aclosing(stream(regions, Call("GET", "/v1/changes", options, query, streams=True), limit_of(limit))) as lines:
-        async for line in lines:
-            yield Change.of(line)
-
-
-async def read(regions: Regions, pairs: list[tuple[str, str]], options: Mapping[str, Any], limits: Limits | None = None) -> list[Item | None]:
-    body = encoded({"keys": [{"collection": collection, "key": key} for collection, key in pairs]})
-    response = await regions.send(Call("POST", "/v1/read", options, body=body), limits)
+async def read(regions: Regions, pairs: Iterable[tuple[str, str]], options: Mapping[str, Any], limits: Limits | None = None) -> list[Item | None]:
+    response = await regions.send(Call("POST", "/v1/read", options, body=key_refs(pairs)), limits)
     return [Item.of(shown, response.headers.get("atoll-context")) if shown["found"] else None for shown in response.json()["items"]]
 
 
@@ -117,10 +102,23 @@ async def listed(regions: Regions, collection: str, options: Mapping[str, Any], 
 
 
 async def fetch_page(regions: Regions, collection: str, options: Mapping[str, Any]) -> Page:
-    response = await regions.send(Call("GET", keys_path(collection), options, query_of(options)))
+    response = await send_listing(regions, Call("GET", keys_path(collection), options, query_of(options)))
     body, context = response.json(), response.headers.get("atoll-context")
     deleted = set(body.get("deleted", []))
-    return Page([Item.of(shown, context, shown["key"] in deleted) for shown in body["items"]], body.get("next"))
+    found = [Item.of(shown, context, shown["key"] in deleted) for shown in body["items"]]
+    return Page(found, body.get("next"), body.get("scanned"), body.get("index"))
+
+
+async def send_listing(regions: Regions, call: Call) -> httpx.Response:
+    """Asks for ETags along with values. Nodes before 0.4.0 reject that parameter, and their items have no ETag."""
+    limits = Limits.of(call.options)
+    if "values" in call.query:
+        try:
+            return await regions.send(replace(call, query={**call.query, "etags": "true"}), limits)
+        except AtollError as error:
+            if error.reason != "InvalidValue" or "etags" not in error.detail:
+                raise
+    return await regions.send(call, limits)
 
 
 def item_of(key: str, response: httpx.Response, has_siblings: bool) -> Item:

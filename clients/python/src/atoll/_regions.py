@@ -41,6 +41,8 @@ WAIT_SECONDS = 5.0
 ANSWER_SECONDS = 12.0
 # A stream that has nothing to say sends an empty line every 20 s.
 SILENCE_SECONDS = 45.0
+# A subscription has a heartbeat every 5 s.
+SUBSCRIPTION_SILENCE_SECONDS = 20.0
 # Hundreds of calls that each retry every second would occupy the process, so pauses grow with the number of paused calls.
 # This delays recovery, so it applies only to `AsyncClient` and `with_session`.
 PAUSE_PER_CALL_SECONDS = 0.05
@@ -200,7 +202,8 @@ class Regions:
 
     def _headers(self, call: Call, server: Server, seconds: float) -> dict[str, str]:
         headers = {"atoll-timeout": f"{int(1000 * min(WAIT_SECONDS, seconds / 2))}ms", **call.headers()}
-        if session := self.session if self.pool.on_move == "wait" else self._session_by_region.get(server.region):
+        session = self.session if self.pool.on_move == "wait" else self._session_by_region.get(server.region)
+        if session and call.sends_session:
             headers["atoll-session"] = header("session", session, "InvalidToken")
         return headers
 
@@ -209,7 +212,8 @@ class Regions:
         if limits.deadline != math.inf:
             # The deadline must expire before the socket's timeouts, which count against the server.
             seconds = max(limits.remaining, 0) + 1
-        timeout = httpx.Timeout(SILENCE_SECONDS if call.streams else min(ANSWER_SECONDS, seconds + 1), connect=min(CONNECT_SECONDS, seconds))
+        silence = SUBSCRIPTION_SILENCE_SECONDS if call.is_subscription else SILENCE_SECONDS
+        timeout = httpx.Timeout(silence if call.streams else min(ANSWER_SECONDS, seconds + 1), connect=min(CONNECT_SECONDS, seconds))
         started = time.monotonic()
         try:
             response = await self.pool.io.send(call, server.address, headers, timeout, limits)

@@ -39,6 +39,8 @@ async def stream(regions: Regions, call: Call, limit: float) -> AsyncGenerator[A
         response, server = await regions.route(call, Limits.of(call.options))
         if cursor := response.headers.get("atoll-cursor"):
             call.query["since"] = cursor
+        # A subscription's cursor replaces the session, which would wait for the writes of a failed region.
+        call.sends_session = not call.is_subscription
         chunks, partial = io.chunks(response, cancellation), bytearray()
         try:
             async for chunk in chunks:
@@ -51,7 +53,7 @@ async def stream(regions: Regions, call: Call, limit: float) -> AsyncGenerator[A
                     if (limit := limit - 1) == 0:
                         return
                     cancellation.check()
-            if "follow" not in call.query:
+            if not ("follow" in call.query or call.is_subscription or partial.startswith(b"{")):
                 return
         except httpx.TransportError:
             pass

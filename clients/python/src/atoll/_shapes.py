@@ -7,6 +7,9 @@ from typing import Any, Literal, Required, Self, TypedDict
 
 from ._errors import AtollError
 
+# The latest time that servers accept. Nodes before 0.4.0 can report a later expiry, which a Redis client has set.
+LATEST_TIME = "9999-12-30T22:00:00.000Z"
+
 
 class WriteOptions(TypedDict, total=False):
     if_match: str
@@ -37,6 +40,10 @@ class Operation(TypedDict, total=False):
     expiresAfter: str
 
 
+def time_of(text: str) -> datetime:
+    return datetime.fromisoformat(LATEST_TIME if text[:5].isdigit() else min(text, LATEST_TIME))
+
+
 def value_of(shown: dict[str, Any]) -> Any:
     return base64.b64decode(shown["valueBase64"]) if "valueBase64" in shown else shown.get("value")
 
@@ -60,7 +67,7 @@ class Item:
     siblings: list[Sibling]
     """Empty unless the collection keeps concurrent versions, and there are some."""
     etag: str | None
-    """Set only by `get` and `get_many`."""
+    """`None` in the change feed, and in listings from nodes before 0.4.0."""
     context: str | None
     media_type: str | None
     """Of a value that is bytes."""
@@ -86,7 +93,7 @@ class Item:
             etag=shown.get("etag"),
             context=context,
             media_type=shown.get("mediaType"),
-            expires_at=datetime.fromisoformat(shown["expiresAt"]) if "expiresAt" in shown else None,
+            expires_at=time_of(shown["expiresAt"]) if "expiresAt" in shown else None,
             _value=value_of(shown),
             _has_value="value" in shown or "valueBase64" in shown,
             deleted=deleted,
@@ -100,6 +107,22 @@ class Page:
     items: list[Item]
     next: str | None
     """The `start` of the next page, or `None` on the last page."""
+    scanned: int | None = None
+    """With a filter: the number of keys that this page examined."""
+    index: str | None = None
+    """With a filter: the index that was used, if any."""
+
+
+@dataclass(frozen=True)
+class Write:
+    """One step of what a change wrote. A write can lose a conflict, so use the change's `item` to maintain a copy."""
+
+    op: str
+    """Such as `set`, `remove` or `increment`."""
+    path: str
+    """A JSON Pointer, which is empty for the whole value."""
+    value: Any
+    media_type: str | None
 
 
 @dataclass(frozen=True)
@@ -112,11 +135,23 @@ class Change:
     """Where to go on after this change, in any region."""
     item: Item | None
     """With `values`: what the key holds by now."""
+    writes: list[Write] | None = field(default=None, kw_only=True)
+    """With `writes`: what the change wrote, unless it only reports the key's state."""
 
     @classmethod
     def of(cls, line: dict[str, Any]) -> Self:
         item = Item.of(line, None) if line.keys() & {"value", "valueBase64", "siblings"} else None
-        return cls(line["collection"], line["key"], line["deleted"], line["region"], line["cursor"], item)
+        writes = [Write(one["op"], one["path"], value_of(one), one.get("mediaType")) for one in line["writes"]] if "writes" in line else None
+        return cls(line["collection"], line["key"], line["deleted"], line["region"], line["cursor"], item, writes=writes)
+
+
+@dataclass(frozen=True)
+class FeedEvent(Change):
+    """An event of `subscribe`. Only a `change` has a key."""
+
+    event: str
+    """`reset`, `change`, `snapshotEnd` or `caughtUp`. For any other event, only store the cursor."""
+    time: datetime
 
 
 @dataclass(frozen=True)

@@ -5,10 +5,12 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Unpack
 
-from ._arguments import BINARY, batch_operation, check_names, content, encoded, key_path, keys_path, query_of
+import httpx
+
+from ._arguments import BINARY, batch_operation, check_names, content, encoded, key_path, keys_path, query_of, selector
 from ._call import Call, Limits
 from ._errors import AtollError
-from ._options import BatchOperation, BulkOptions, ReadOptions, UpdateOptions, WriteCallOptions
+from ._options import BatchOperation, BulkOptions, KeyWriteOptions, ReadOptions, UpdateOptions, WriteCallOptions
 from ._reads import etag_of, read
 from ._regions import Backoff, Regions
 from ._responses import optional, pages
@@ -16,21 +18,21 @@ from ._shapes import Item, Operation, Receipt, Sibling
 
 
 async def put(
-    regions: Regions, /, collection: str, key: str, value: Any, *, media_type: str | None = None, **options: Unpack[WriteCallOptions]
+    regions: Regions, /, collection: str, key: str, value: Any, *, media_type: str | None = None, **options: Unpack[KeyWriteOptions]
 ) -> Receipt:
     """`value` is JSON, or bytes of `media_type` for a Register. JSON is always stored as `application/json`."""
     body, media_type = content(value, media_type if isinstance(value, BINARY) else None)
-    return await write(regions, Call("PUT", key_path(collection, key), options, body=body, media_type=media_type))
+    return await write(regions, conditional(Call("PUT", key_path(collection, key), options, body=body, media_type=media_type)))
 
 
-async def patch(regions: Regions, /, collection: str, key: str, fields: dict[str, Any], **options: Unpack[WriteCallOptions]) -> Receipt:
+async def patch(regions: Regions, /, collection: str, key: str, fields: dict[str, Any], **options: Unpack[KeyWriteOptions]) -> Receipt:
     """Changes these fields of a Document; `None` removes one."""
-    return await write(regions, Call("PATCH", key_path(collection, key), options, body=encoded(fields)))
+    return await write(regions, conditional(Call("PATCH", key_path(collection, key), options, body=encoded(fields))))
 
 
-async def operate(regions: Regions, /, collection: str, key: str, operations: dict[str, Any], **options: Unpack[WriteCallOptions]) -> Receipt:
+async def operate(regions: Regions, /, collection: str, key: str, operations: dict[str, Any], **options: Unpack[KeyWriteOptions]) -> Receipt:
     """Changes a Counter, Set or Map, as in `{"increment": 1}`."""
-    return await write(regions, Call("POST", key_path(collection, key) + "/ops", options, body=encoded(operations)))
+    return await write(regions, conditional(Call("POST", key_path(collection, key) + "/ops", options, body=encoded(operations))))
 
 
 async def create(regions: Regions, /, collection: str, value: Any, *, media_type: str | None = None, **options: Unpack[WriteCallOptions]) -> str:
@@ -40,9 +42,9 @@ async def create(regions: Regions, /, collection: str, value: Any, *, media_type
     return str((await regions.send(idempotent(call))).json()["key"])
 
 
-async def delete(regions: Regions, /, collection: str, key: str, **options: Unpack[WriteCallOptions]) -> bool:
+async def delete(regions: Regions, /, collection: str, key: str, **options: Unpack[KeyWriteOptions]) -> bool:
     """Returns whether the key existed."""
-    return await optional(regions, idempotent(Call("DELETE", key_path(collection, key), options))) is not None
+    return await optional(regions, idempotent(conditional(Call("DELETE", key_path(collection, key), options)))) is not None
 
 
 async def delete_prefix(
@@ -125,6 +127,14 @@ def batch_call(operations: Sequence[Mapping[str, Any]], options: Mapping[str, An
     return Call("POST", "/v1/batch", options, body=encoded({"operations": converted}), repeat="same region" if generates_key else "anywhere")
 
 
+def conditional(call: Call) -> Call:
+    """Moves `if_` to the query. `None` is rejected, because it would remove the condition."""
+    check_names(call.options, KeyWriteOptions)
+    if "if_" not in call.options:
+        return call
+    return replace(call, options=only(call.options, WriteCallOptions), query={"if": encoded(selector("if_", call.options["if_"])).decode()})
+
+
 def idempotent(call: Call) -> Call:
     check_names(call.options, WriteCallOptions)
     key = call.options.get("idempotency_key")
@@ -132,6 +142,9 @@ def idempotent(call: Call) -> Call:
 
 
 async def write(regions: Regions, call: Call, limits: Limits | None = None) -> Receipt:
-    response = await regions.send(idempotent(call), limits)
+    return receipt_of(await regions.send(idempotent(call), limits))
+
+
+def receipt_of(response: httpx.Response) -> Receipt:
     body = response.json()
     return Receipt(body["session"], body.get("value"), body.get("key"), etag_of(response), body.get("seenBy"))

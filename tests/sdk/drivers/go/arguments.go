@@ -43,25 +43,34 @@ var constructors = map[string]func(any) atoll.Option{
 	"consistency":    typed(atoll.WithConsistency),
 	"context":        typed(atoll.WithCausalContext),
 	"deleted":        when(true, atoll.WithDeleted()),
+	"detectedFrom":   typed(atoll.WithDetectedFrom),
+	"detectedTo":     typed(atoll.WithDetectedTo),
 	"dryRun":         when(true, atoll.WithDryRun()),
 	"end":            typed(atoll.WithEnd),
 	"equals":         atoll.WithEquals,
 	"expiresAfter":   typed(expiresAfter),
 	"expiresAt":      typed(atoll.WithExpiresAt),
 	"field":          typed(atoll.WithField),
+	"fields":         variadic(atoll.WithFields),
+	"filter":         atoll.WithFilter,
 	"follow":         when(true, atoll.WithFollow()),
 	"from":           atoll.WithFrom,
 	"idempotencyKey": typed(atoll.WithIdempotencyKey),
+	"ids":            variadic(atoll.WithIDs),
+	"if":             atoll.If,
 	"ifMatch":        typed(atoll.IfMatch),
 	"ifNoneMatch":    when("*", atoll.IfAbsent()),
+	"key":            typed(atoll.WithKey),
 	"kind":           typed(atoll.WithKind),
 	"limit":          typed(atoll.WithLimit),
 	"map":            typed(atoll.AsMap),
 	"mediaType":      typed(atoll.WithMediaType),
+	"order":          typed(atoll.WithOrder),
 	"page":           typed(atoll.WithPageSize),
 	"places":         typed(atoll.WithPlaces),
 	"prefix":         typed(atoll.WithPrefix),
 	"reverse":        when(true, atoll.WithReverse()),
+	"search":         typed(atoll.WithSearch),
 	"siblings":       when(true, atoll.WithSiblings()),
 	"since":          typed(atoll.WithSince),
 	"start":          typed(atoll.WithStart),
@@ -72,6 +81,7 @@ var constructors = map[string]func(any) atoll.Option{
 	"values":         typed(atoll.WithValues),
 	"versions":       when(true, atoll.AsVersions()),
 	"writeConcern":   typed(atoll.WithWriteConcern),
+	"writes":         when(true, atoll.WithWrites()),
 	"xml":            typed(atoll.AsXML),
 }
 
@@ -83,7 +93,7 @@ func options(given object) []atoll.Option {
 		if !ok {
 			panic(inexpressible("unknown option " + name))
 		}
-		if argument != nil || slices.Contains([]string{"ifMatch", "context", "places", "equals"}, name) {
+		if argument != nil || slices.Contains([]string{"if", "ifMatch", "context", "places", "equals"}, name) {
 			opts = append(opts, construct(argument))
 		}
 	}
@@ -140,6 +150,14 @@ func expiresAfter(text string) atoll.Option {
 
 func typed[T any](construct func(T) atoll.Option) func(any) atoll.Option {
 	return func(argument any) atoll.Option { return construct(as[T](argument)) }
+}
+
+func variadic(construct func(...string) atoll.Option) func(any) atoll.Option {
+	return func(argument any) atoll.Option { return construct(as[[]string](argument)...) }
+}
+
+func refs(argument any) []atoll.Ref {
+	return each(as[[][2]string](argument), func(pair [2]string) atoll.Ref { return atoll.Ref{Collection: pair[0], Key: pair[1]} })
 }
 
 func when[T comparable](enabled T, option atoll.Option) func(any) atoll.Option {

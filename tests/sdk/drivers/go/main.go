@@ -119,7 +119,7 @@ func open(parent *atoll.Client, req request) (*atoll.Client, error) {
 
 func call(ctx context.Context, c *atoll.Client, req request) (any, error) {
 	var how atoll.Resolution
-	if req.Name == "settle" {
+	if req.Name == "settle" || req.Name == "previewResolutions" {
 		how = popResolution(req.Options)
 	}
 	args, opts := req.Args, options(req.Options)
@@ -136,11 +136,7 @@ func call(ctx context.Context, c *atoll.Client, req request) (any, error) {
 		err = item.Decode(&decoded)
 		return decoded, err
 	case "getMany":
-		var keys []atoll.Ref
-		for _, pair := range as[[][2]string](args[0]) {
-			keys = append(keys, atoll.Ref{Collection: pair[0], Key: pair[1]})
-		}
-		return c.GetMany(ctx, keys, opts...)
+		return c.GetMany(ctx, refs(args[0]), opts...)
 	case "getText":
 		result, err := c.GetText(ctx, text(0), text(1), opts...)
 		if req.Options["text"] != nil || req.Options["xml"] != nil {
@@ -177,6 +173,8 @@ func call(ctx context.Context, c *atoll.Client, req request) (any, error) {
 		return c.Count(ctx, text(0), opts...)
 	case "changes":
 		return collect(c.Changes(ctx, opts...), req.Take)
+	case "subscribe":
+		return collect(c.Subscribe(ctx, text(0), opts...), req.Take)
 	case "conflicts":
 		return collect(c.Conflicts(ctx, opts...), req.Take)
 	case "conflict":
@@ -187,6 +185,22 @@ func call(ctx context.Context, c *atoll.Client, req request) (any, error) {
 		return c.Settle(ctx, text(0), how, opts...)
 	case "advice":
 		return c.Advice(ctx, opts...)
+	case "searchConflicts":
+		return c.SearchConflicts(ctx, opts...)
+	case "inspectConflict":
+		return c.InspectConflict(ctx, text(0), opts...)
+	case "previewResolutions":
+		return c.PreviewResolutions(ctx, text(0), how, opts...)
+	case "inspectCollections":
+		return c.InspectCollections(ctx, opts...)
+	case "inspectKeys":
+		return c.InspectKeys(ctx, refs(args[0]), opts...)
+	case "inspectCopies":
+		return c.InspectCopies(ctx, text(0), text(1), opts...)
+	case "listElements":
+		return c.ListElements(ctx, text(0), text(1), opts...)
+	case "changeElement":
+		return c.ChangeElement(ctx, as[atoll.ElementChange](args[0]), opts...)
 	}
 	return nil, errors.New("unknown method " + req.Name)
 }

@@ -21,11 +21,20 @@ func encode(result any) any {
 	case []*atoll.Item:
 		return each(r, encodeItem)
 	case atoll.Page:
-		return object{"items": encode(r.Items), "next": nullIfEmpty(r.Next)}
+		return object{"items": encode(r.Items), "next": nullIfEmpty(r.Next), "scanned": r.Scanned, "index": nullIfEmpty(r.Index)}
 	case atoll.Change:
 		change := as[object](r)
 		change["item"] = encodeItem(r.Item)
+		if r.Writes != nil {
+			change["writes"] = each(r.Writes, func(w atoll.Write) object {
+				return object{"op": w.Op, "path": w.Path, "value": encode(w.Value), "mediaType": nullIfEmpty(w.MediaType)}
+			})
+		}
 		return change
+	case atoll.FeedEvent:
+		event := encode(r.Change).(object)
+		event["event"], event["time"] = r.Event, r.Time
+		return event
 	}
 	return result
 }
