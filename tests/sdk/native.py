@@ -1,4 +1,4 @@
-"""Python behavior that the conformance protocol cannot express. The transport is a mock."""
+"""Python behavior that the conformance protocol cannot express. The transport or the server is a mock."""
 
 import asyncio
 import inspect
@@ -128,6 +128,31 @@ class Native(unittest.TestCase):
 
         chunks = asyncio.run(run())
         self.assertEqual((b"".join(chunks), max(map(len, chunks))), (value, 1 << 15))
+
+    def test_many_waiting_requests_reuse_their_connections_until_the_client_closes(self) -> None:
+        all_waiting, handlers = asyncio.Barrier(40), []
+
+        async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            handlers.append(asyncio.current_task())
+            async for line in reader:
+                if line == b"\r\n":
+                    await all_waiting.wait()
+                    writer.write(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n")
+            writer.close()
+
+        async def run() -> None:
+            async with asyncio.timeout(60), await asyncio.start_server(serve, "127.0.0.1", 0) as server:
+                async with AsyncClient([f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"]) as atoll:
+                    for _ in range(2):
+                        await asyncio.gather(*(atoll.delete("c", "k") for _ in range(all_waiting.parties)))
+                await asyncio.gather(*handlers)
+                with self.assertRaises(RuntimeError):
+                    await atoll.delete("c", "k")
+
+        # A frozen clock keeps idle connections from expiring on a slow machine.
+        with mock.patch("httpcore._async.http11.time", monotonic=lambda: 0):
+            asyncio.run(run())
+        self.assertEqual(len(handlers), all_waiting.parties)
 
     def test_the_async_client_awaits_callbacks(self) -> None:
         async def callback(*_: object) -> str:

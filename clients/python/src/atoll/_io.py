@@ -15,13 +15,14 @@ from typing import Any, TypeVar, cast
 import httpx
 
 from ._call import Call, Limits, timed_out
+from ._connections import Connections
 from ._threads import Threads
 
 T = TypeVar("T")
 Probe = Callable[[], Coroutine[Any, Any, None]]
 
 # With a connection limit, writes that wait for another region would block all other calls. httpx also scans a whole pool for each
-# request, so calls that may wait are kept apart from reads.
+# request, so `BlockingIo` keeps calls that may wait apart from reads.
 POOL = httpx.Limits(max_connections=None, max_keepalive_connections=32)
 PROBE_DELAY_SECONDS = 0.1
 UPLOAD_CHUNK_BYTES = 1 << 15
@@ -82,21 +83,19 @@ class AsyncIo:
     def __init__(self, http: httpx.AsyncClient | None, trust: ssl.SSLContext | bool) -> None:
         if isinstance(http, httpx.Client):
             raise TypeError("http must be an httpx.AsyncClient: use atoll.Client with an httpx.Client")
-        self._owns_http = http is None
-        verify = trust if http else httpx.create_ssl_context(verify=trust)
-        self._reads, self._waits = (http or httpx.AsyncClient(verify=verify, limits=POOL) for _ in range(2))
+        self._connections = Connections(http, trust, POOL)
         self._probes: set[asyncio.Task[None]] = set()
         self._is_closed = False
 
     async def send(self, call: Call, address: str, headers: dict[str, str], timeout: httpx.Timeout, limits: Limits) -> httpx.Response:
         if limits.cancel:
             raise TypeError("AsyncClient does not accept cancel: cancel the task instead")
-        http = self._waits if call.may_wait else self._reads
-        request = http.build_request(call.method, address + call.path, params=call.query, headers=headers, content=call.body, timeout=timeout)
-        request.stream = Upload(request.content)
 
         async def exchange() -> httpx.Response:
-            response = await http.send(request, stream=call.streams)
+            async with self._connections.borrow(streams=call.streams) as http:
+                request = http.build_request(call.method, address + call.path, params=call.query, headers=headers, content=call.body, timeout=timeout)
+                request.stream = Upload(request.content)
+                response = await http.send(request, stream=call.streams)
             if not response.is_success:
                 await response.aread()
             return response
@@ -141,9 +140,7 @@ class AsyncIo:
         for task in self._probes:
             task.cancel()
         await asyncio.gather(*self._probes, return_exceptions=True)
-        if self._owns_http:
-            await self._reads.aclose()
-            await self._waits.aclose()
+        await self._connections.close()
 
 
 class Upload(httpx.ByteStream):
