@@ -74,6 +74,24 @@ impl Subscription {
         self
     }
 
+    /// The server in use.
+    #[must_use]
+    pub fn server(&self) -> &str {
+        self.clients[0].server()
+    }
+
+    /// Continues at the fallback with this [`Client::server`], if there is one.
+    pub fn move_to(&mut self, server: &str) {
+        if let Some(index) = self
+            .clients
+            .iter()
+            .position(|client| client.server() == server)
+        {
+            self.disconnect();
+            self.clients.rotate_left(index);
+        }
+    }
+
     /// The next line. Without `follow`, `None` comes after [`FeedEvent::CaughtUp`]. Cancel-safe.
     ///
     /// # Errors
@@ -95,12 +113,7 @@ impl Subscription {
                 }
                 Err(error) => error,
             };
-            if self.lines.take().is_some() {
-                // The cursor replaces the session, which would wait for the writes of a failed region.
-                for client in &mut self.clients {
-                    client.sessions = Arc::default();
-                }
-            }
+            self.disconnect();
             // Healthy servers and proxies also close connections, so a closed one gets a second chance.
             if !was_connected || matches!(error, ClientError::Timeout { .. }) {
                 let servers = &self.clients[0].servers;
@@ -113,6 +126,15 @@ impl Subscription {
             tokio::time::sleep(RECONNECT_PAUSE).await;
         }
         failure.map(Err)
+    }
+
+    fn disconnect(&mut self) {
+        if self.lines.take().is_some() {
+            // The cursor replaces the session, which would wait for the writes of a failed region.
+            for client in &mut self.clients {
+                client.sessions = Arc::default();
+            }
+        }
     }
 
     async fn receive(&mut self) -> Result<FeedLine, ClientError> {

@@ -65,6 +65,8 @@ pub struct Entry {
     pub drops: Option<Box<Dropping>>,
     /// What it says to the agreement; from level 9 on.
     pub agrees: Option<Box<Statement>>,
+    /// Collections in which its origin may have served wrong values until now; from level 10 on.
+    pub repairs: Vec<CollectionName>,
     /// Set if it resolves a conflict on request: the user's name, which is empty if unknown; from level 10 on.
     pub resolver: Option<Box<str>>,
 }
@@ -214,6 +216,7 @@ impl Entry {
             generated: None,
             drops: None,
             agrees: None,
+            repairs: Vec::new(),
             resolver: None,
         }
     }
@@ -581,6 +584,7 @@ mod tests {
             generated: None,
             drops: None,
             agrees: None,
+            repairs: Vec::new(),
             resolver: None,
         }
     }

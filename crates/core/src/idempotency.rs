@@ -304,6 +304,7 @@ mod tests {
             generated: None,
             drops: None,
             agrees: None,
+            repairs: Vec::new(),
             resolver: None,
         }
     }

@@ -418,6 +418,9 @@ pub mod pb {
         /// What it says to the agreement.
         #[prost(message, optional, boxed, tag = "19")]
         pub agrees: Option<Box<Statement>>,
+        /// The collections that its origin has repaired.
+        #[prost(string, repeated, tag = "30")]
+        pub repairs: Vec<String>,
         /// The user who resolves a conflict with it.
         #[prost(string, optional, tag = "24")]
         pub resolver: Option<String>,
@@ -534,6 +537,7 @@ fn without_operations(entry: &Entry) -> pb::Entry {
         generated,
         drops,
         agrees,
+        repairs,
         resolver,
     } = entry;
     pb::Entry {
@@ -562,6 +566,7 @@ fn without_operations(entry: &Entry) -> pb::Entry {
             .map(|generated| Box::new(generated.into())),
         drops: drops.as_deref().map(|drops| Box::new(drops.into())),
         agrees: agrees.as_deref().map(|agrees| Box::new(agrees.into())),
+        repairs: repairs.iter().map(ToString::to_string).collect(),
         resolver: resolver.as_deref().map(str::to_owned),
     }
 }
@@ -647,6 +652,7 @@ impl TryFrom<pb::Entry> for Entry {
             generated,
             drops,
             agrees,
+            repairs,
             resolver,
         } = entry;
         let time = Timestamp(time);
@@ -700,6 +706,10 @@ impl TryFrom<pb::Entry> for Entry {
             agrees: agrees
                 .map(|agrees| (*agrees).try_into().map(Box::new))
                 .transpose()?,
+            repairs: repairs
+                .iter()
+                .map(|name| CollectionName::stored(name).map_err(malformed))
+                .collect::<Result<_, _>>()?,
         })
     }
 }

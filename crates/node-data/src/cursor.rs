@@ -38,7 +38,7 @@ pub(super) struct CopyState {
     /// Set between the start and the end of a snapshot.
     #[prost(bool, tag = "4")]
     pub(super) in_snapshot: bool,
-    /// The replica IDs of the regions that supplied values, with their counts of repairs.
+    /// The replica IDs of the regions that supplied values, each with its earliest sequence number at which it did.
     #[prost(btree_map = "fixed64, uint64", tag = "5")]
     pub(super) sources: BTreeMap<u64, u64>,
     /// Collections whose lines had no values, because the region had not declared them.

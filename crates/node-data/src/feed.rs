@@ -486,6 +486,7 @@ impl Feed {
                     || kinds::leaves_key_deleted(
                         state,
                         &catalog,
+                        entry,
                         operation,
                         &self.cursor.delivered,
                     )?,

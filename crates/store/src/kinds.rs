@@ -5,12 +5,16 @@ mod revisions;
 mod texts;
 
 use atoll_core::view::Lens;
-use atoll_core::{CollectionName, DataType, Key, Operation, UpdateDelete, VersionVector, types};
+use atoll_core::{
+    CollectionName, DataType, Entry, Key, Operation, UpdateDelete, VersionVector, types,
+};
 
 use crate::catalog::Catalog;
-use crate::engine::Read;
+use crate::engine::{Family, Read};
 use crate::error::StoreError;
+use crate::part::{Part, Size};
 use crate::query::{self, Page, PageBounds, Slots};
+use crate::records::ledger_row;
 
 /// What readers ask of a type. The defaults are those of a key that is its slots.
 pub trait Kind {
@@ -150,6 +154,7 @@ pub fn page(read: &dyn Read, lens: &Lens<'_>, bounds: &PageBounds) -> Result<Pag
 pub fn leaves_key_deleted(
     read: &dyn Read,
     catalog: &Catalog,
+    entry: &Entry,
     operation: &Operation,
     delivered: &VersionVector,
 ) -> Result<bool, StoreError> {
@@ -175,10 +180,43 @@ pub fn leaves_key_deleted(
                 .iter()
                 .any(|sum| sum.position.seq > delivered.get(sum.replica))
         {
-            return Ok(deletes);
+            let seen = operation.context.as_ref().unwrap_or(&entry.dependencies);
+            // `delivered` also covers the entry itself.
+            let took_effect = delivered.ahead_of(seen) <= 1
+                || lens.spec.update_delete == UpdateDelete::DeleteWins;
+            return Ok(deletes && (took_effect || !may_have_conflict(read, entry, operation)?));
         }
     }
     Ok(!query::is_present(read, &lens, &operation.key)?)
+}
+
+/// The ledger has no index by key, so this examines only its first rows since the entry. Further rows count as a conflict.
+fn may_have_conflict(
+    read: &dyn Read,
+    entry: &Entry,
+    operation: &Operation,
+) -> Result<bool, StoreError> {
+    const EXAMINED: Size = Size {
+        records: 128,
+        bytes: 64 << 10,
+    };
+    let (from, to) = (
+        ledger_row::time_prefix(atoll_core::returning::written(entry)),
+        ledger_row::time_end(),
+    );
+    let Part { pairs, next } = Part::read(read, Family::Ledger, &from, &to, EXAMINED)?;
+    if next.is_some() {
+        return Ok(true);
+    }
+    for (_, record) in pairs {
+        let row = ledger_row::decode(record)?.row;
+        if row.at.key == operation.key
+            && [row.first.dot, row.second.dot].contains(&entry.version_dot())
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 impl Catalog {

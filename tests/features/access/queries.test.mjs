@@ -1,4 +1,4 @@
-// Filters and selector conditions reveal only what the caller may read.
+// Filters, selector conditions and snapshots reveal only what the caller may read.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
@@ -20,4 +20,22 @@ test("selectors respect permissions", async (t) => {
   const conditional = `${key("people", "ann/a")}?if=${selector}`;
   assert.equal((await writer("DELETE", conditional)).status, 403);
   assert.equal((await ann("DELETE", conditional)).status, 200);
+});
+
+test("a change of permissions resets a consumer of the change feed", async (t) => {
+  const store = await closed(t, { nodes: ["eu"] });
+  const ann = as(store, "eu", await admit(store, "ann", { permissions: OWN }));
+  for (const name of ["ann", "bob"]) await store.call("PUT", "eu", key("pages", `${name}/a`), 1);
+  let since = "";
+  /** @type {() => Promise<string[]>} */
+  const read = async () => {
+    const { bytes } = await ann("GET", `/v1/changes?collection=pages&snapshot=true${since}`);
+    const lines = `${bytes}`.trim().split("\n").map((line) => JSON.parse(line));
+    since = `&since=${lines.at(-1).cursor}`;
+    return lines.filter(({ event }) => ["reset", "change"].includes(event)).map((line) => line.key || line.event);
+  };
+  assert.deepEqual(await read(), ["reset", "ann/a"]);
+  assert.deepEqual(await read(), []);
+  await store.call("PUT", "eu", "/v1/access/users/ann", { permissions: [...OWN, may("Read", "pages", "bob/")] });
+  assert.deepEqual(await read(), ["reset", "ann/a", "bob/a"]);
 });

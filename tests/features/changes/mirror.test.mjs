@@ -10,7 +10,7 @@ const CHANGES = Number(process.env.CHANGES ?? 20_000);
 const KEYS = "/v1/collections/orders/keys";
 
 /**
- * Starts three regions, the receiver, and a sender that prefers eu.
+ * Starts three regions, the receiver, and a sender that knows only eu.
  * @param {import("node:test").TestContext} t
  * @param {string} type
  */
@@ -18,9 +18,10 @@ async function start(t, type) {
   const [receiver, port] = [await startReceiver(t), await takePort()];
   const store = await processes({ collections: [{ name: "orders", type }], failoverAfter: "1s" });
   t.after(() => store.stop());
-  const startSender = () => store.run("sender", [
+  /** @type {(servers?: string) => unknown} */
+  const startSender = (servers = Object.values(store.servers).join()) => store.run("sender", [
     "changes", "--collection", "orders", "--follow", "--writes", "--to", receiver.url, "--to-authorization", AUTHORIZATION,
-    "--checkpoint", join(store.directory, "checkpoint"), "--metrics-listen", `127.0.0.1:${port}`, "--server", Object.values(store.servers).join(),
+    "--checkpoint", join(store.directory, "checkpoint"), "--metrics-listen", `127.0.0.1:${port}`, "--server", servers,
   ]);
   /** @type {(name: string) => Promise<number>} */
   const metric = async (name) => Number(`${(await ask("GET", `http://127.0.0.1:${port}/metrics`)).bytes}`.split(`\natoll_changes_${name} `)[1].split("\n")[0]);
@@ -29,7 +30,7 @@ async function start(t, type) {
     const { items } = await store.call("GET", region, `${KEYS}?values=true&limit=1000`);
     assert.deepEqual(await receiver.query("select key, value from atoll_rows order by key"), items.map(({ key, value }) => ({ key, value })));
   });
-  startSender();
+  startSender(store.servers.eu);
   await until("the empty snapshot is delivered", async () => (await metric("delivered_total")) >= 2);
   return { store, receiver, startSender, metric, equals };
 }
@@ -48,25 +49,33 @@ test("the mirror survives conflicts, a partition, and kills of the sender, its r
   await write("eu", "us", "ap");
   await store.kill("sender");
   await write("eu", "us", "ap");
-  startSender();
+  startSender(store.servers.eu);
   await cut(store, "eu", "pause");
   await write("eu", "us", "ap");
   await equals("eu");
+  await until("the lag shows the partition", async () => (await metric("lag_seconds")) > (await metric("delivery_lag_seconds")) + 12);
 
   await receiver.kill();
   await write("eu", "us");
-  await until("the metrics show the outage", async () => (await metric('failures_total{side="receiver"}')) > 0 && (await metric("lag_seconds")) > 6);
+  await until("the metrics show the outage", async () => (await metric('failures_total{side="receiver"}')) > 0 && (await metric("delivery_lag_seconds")) > 6);
   await store.kill("sender");
-  startSender();
+  startSender(store.servers.eu);
   await receiver.start();
   await equals("eu");
 
   // The mirror now has writes that only eu has, and must still make progress without eu.
-  await store.kill("eu");
-  await write("us", "ap");
-  await store.call("PUT", "us", `${KEYS}/failover`, {});
-  await until("the sender has failed over", async () => (await receiver.query("select from atoll_rows where key = 'failover'")).length === 1);
-  store.start("eu");
+  /** @type {(region: string) => Promise<void>} */
+  const follows = async (region) => {
+    await write(region);
+    await store.call("PUT", region, `${KEYS}/${region}`, {});
+    await until(`the sender has the changes of ${region}`, async () => (await receiver.query(`select from atoll_rows where key = '${region}'`)).length === 1);
+  };
+  await store.kill("sender");
+  startSender();
+  await follows("us");
+  await store.kill("us");
+  await follows("ap");
+  store.start("us");
   await until("the partition ends", () => cut(store, "eu", "resume"));
   await store.ready();
   for (const region of store.regions) await equals(region);
@@ -87,13 +96,15 @@ test("the mirror survives conflicts, a partition, and kills of the sender, its r
 });
 
 test("a write that is lost with a removed region disappears from the mirror", WITH_POSTGRES, async (t) => {
-  const { store, equals } = await start(t, "Register");
+  const { store, startSender, equals } = await start(t, "Register");
   await store.call("PUT", "eu", `${KEYS}/kept`, 1);
   await store.settle();
   await cut(store, "eu", "pause");
   await store.call("PUT", "eu", `${KEYS}/lost`, 1);
   await equals("eu");
   await store.kill("eu");
+  await store.kill("sender");
+  startSender();
   await remove(store, "eu", "us");
   assert.equal((await ask("GET", `${store.servers.us}${KEYS}/lost`)).status, 404);
   await equals("us");

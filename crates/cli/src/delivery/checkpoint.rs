@@ -27,8 +27,10 @@ pub(super) struct State {
     pub(super) sequence: u64,
     /// The feed's position after the pending events.
     pub(super) cursor: Option<String>,
-    /// When the receiver last had every change, or else when the stream was created.
+    /// When the receiver last had every change of the source region, or else when the stream was created.
     pub(super) caught_up_ms: i64,
+    /// The same for the changes of all regions.
+    pub(super) complete_ms: i64,
     /// Events that the receiver may not have.
     pub(super) pending: Vec<RawJson>,
 }
@@ -42,6 +44,7 @@ impl State {
             sequence: 0,
             cursor: query.since.clone(),
             caught_up_ms: super::metrics::now_ms(),
+            complete_ms: super::metrics::now_ms(),
             pending: Vec::new(),
         }
     }

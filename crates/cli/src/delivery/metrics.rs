@@ -6,26 +6,22 @@ use std::sync::atomic::{AtomicI64, AtomicUsize};
 
 use tokio::net::TcpListener;
 
+use super::checkpoint::State;
 use crate::failure::Failure;
 
 #[derive(Default)]
 pub(super) struct Metrics {
     caught_up_ms: AtomicI64,
+    complete_ms: AtomicI64,
     delivered: AtomicUsize,
     source_failures: AtomicUsize,
     receiver_failures: AtomicUsize,
 }
 
 impl Metrics {
-    pub(super) fn new(caught_up_ms: i64) -> Arc<Metrics> {
-        Arc::new(Metrics {
-            caught_up_ms: caught_up_ms.into(),
-            ..Metrics::default()
-        })
-    }
-
-    pub(super) fn caught_up(&self, at_ms: i64) {
-        self.caught_up_ms.store(at_ms, Relaxed);
+    pub(super) fn set_progress(&self, state: &State) {
+        self.caught_up_ms.store(state.caught_up_ms, Relaxed);
+        self.complete_ms.store(state.complete_ms, Relaxed);
     }
 
     pub(super) fn delivered(&self, events: usize) {
@@ -55,9 +51,12 @@ impl Metrics {
 
     fn text(&self) -> String {
         format!(
-            "# HELP atoll_changes_lag_seconds Time since the receiver last had every change of the source region.\n\
+            "# HELP atoll_changes_lag_seconds Time since the receiver last had every change of every region.\n\
              # TYPE atoll_changes_lag_seconds gauge\n\
              atoll_changes_lag_seconds {}\n\
+             # HELP atoll_changes_delivery_lag_seconds Time since the receiver last had every change of the source region.\n\
+             # TYPE atoll_changes_delivery_lag_seconds gauge\n\
+             atoll_changes_delivery_lag_seconds {}\n\
              # HELP atoll_changes_delivered_total Events that the receiver has acknowledged.\n\
              # TYPE atoll_changes_delivered_total counter\n\
              atoll_changes_delivered_total {}\n\
@@ -65,15 +64,17 @@ impl Metrics {
              # TYPE atoll_changes_failures_total counter\n\
              atoll_changes_failures_total{{side=\"source\"}} {}\n\
              atoll_changes_failures_total{{side=\"receiver\"}} {}\n",
-            now_ms()
-                .saturating_sub(self.caught_up_ms.load(Relaxed))
-                .max(0) as f64
-                / 1000.0,
+            age_seconds(&self.complete_ms),
+            age_seconds(&self.caught_up_ms),
             self.delivered.load(Relaxed),
             self.source_failures.load(Relaxed),
             self.receiver_failures.load(Relaxed),
         )
     }
+}
+
+fn age_seconds(time_ms: &AtomicI64) -> f64 {
+    now_ms().saturating_sub(time_ms.load(Relaxed)).max(0) as f64 / 1000.0
 }
 
 pub(super) fn now_ms() -> i64 {

@@ -6,6 +6,7 @@
 mod checkpoint;
 mod event;
 mod metrics;
+mod regions;
 mod webhook;
 
 use std::net::SocketAddr;
@@ -14,12 +15,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use atoll_api::http::{FeedEvent, FeedLine, FeedQuery, Reason};
-use atoll_client::{ClientError, Subscription};
+use atoll_client::{Client, ClientError, Subscription};
 use clap::Args;
+use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
 use self::checkpoint::{Checkpoint, State};
 use self::metrics::Metrics;
+use self::regions::RegionHealth;
 use self::webhook::Webhook;
 use crate::dev::signals;
 use crate::failure::Failure;
@@ -33,6 +36,8 @@ const BATCH_BYTES: usize = 1 << 20;
 const LINGER: Duration = Duration::from_millis(20);
 const FIRST_PAUSE: Duration = Duration::from_millis(200);
 const PAUSE_MAX: Duration = Duration::from_secs(30);
+/// A region with a healthy status can still fail to serve the feed.
+const MOVE_INTERVAL_MIN: Duration = Duration::from_secs(60);
 /// Applies without `--follow`.
 const ATTEMPTS_MAX: u32 = 8;
 
@@ -67,6 +72,8 @@ pub(crate) struct DeliveryArguments {
 
 struct Sender {
     subscription: Subscription,
+    regions: watch::Receiver<Vec<RegionHealth>>,
+    may_move_at: Instant,
     webhook: Webhook,
     checkpoint: Checkpoint,
     state: State,
@@ -92,7 +99,8 @@ pub(crate) async fn run(
         .unwrap_or_else(|| format!("{}.atoll-checkpoint", initial.collection).into());
     let (checkpoint, state) = Checkpoint::open(&path, initial)?;
     query.since.clone_from(&state.cursor);
-    let metrics = Metrics::new(state.caught_up_ms);
+    let metrics = Arc::new(Metrics::default());
+    metrics.set_progress(&state);
     let listener = arguments
         .metrics_listen
         .map(atoll_client::listen)
@@ -100,9 +108,16 @@ pub(crate) async fn run(
     let listener = listener
         .map_err(|error| Failure::usage(format!("cannot listen at --metrics-listen: {error}")))?;
     let follows = query.follow;
-    let subscription = Box::pin(subscribe(target, query)).await?;
+    let clients = Box::pin(sources(target)).await?;
+    let subscription = clients[1..]
+        .iter()
+        .cloned()
+        .fold(clients[0].subscribe(query), Subscription::with_fallback);
+    let health = watch::Sender::new(Vec::new());
     let sender = Sender {
         subscription,
+        regions: health.subscribe(),
+        may_move_at: Instant::now(),
         webhook,
         checkpoint,
         state,
@@ -111,21 +126,21 @@ pub(crate) async fn run(
     };
     tokio::select! {
         sent = Box::pin(sender.run()) => sent,
+        never = Box::pin(regions::monitor(&clients, &health)) => match never {},
         served = metrics.serve(listener) => served,
         ended = signals::wait_for_end() => if follows { ended } else { Err(Failure::new("interrupted by a signal")) },
     }
 }
 
-/// Starts in the selected region, and fails over to every other configured server.
-async fn subscribe(target: &TargetArguments, query: FeedQuery) -> Result<Subscription, Failure> {
-    let first = target.client().await?.without_waiting();
-    let mut subscription = first.subscribe(query);
+/// The selected region, and then every other configured server.
+async fn sources(target: &TargetArguments) -> Result<Vec<Client>, Failure> {
+    let mut clients = vec![target.client().await?.without_waiting()];
     for place in target.places()? {
-        if place.client.server() != first.server() {
-            subscription = subscription.with_fallback(place.client.without_waiting());
+        if place.client.server() != clients[0].server() {
+            clients.push(place.client.without_waiting());
         }
     }
-    Ok(subscription)
+    Ok(clients)
 }
 
 impl Sender {
@@ -135,12 +150,35 @@ impl Sender {
             let caught_up_ms = self.collect(first).await?;
             self.checkpoint.save(&self.state)?;
             self.deliver().await?;
-            if let Some(ms) = caught_up_ms {
-                self.state.caught_up_ms = ms;
-                self.metrics.caught_up(ms);
-            }
+            self.state.caught_up_ms = caught_up_ms.unwrap_or(self.state.caught_up_ms);
+            self.check_region();
+            self.metrics.set_progress(&self.state);
         }
         self.checkpoint.save(&self.state)
+    }
+
+    /// Accounts for the replication lag of the source region, and leaves the region if another has more of the changes.
+    fn check_region(&mut self) {
+        let regions = self.regions.borrow();
+        let Some(source) = regions
+            .iter()
+            .find(|one| one.server == self.subscription.server())
+        else {
+            return;
+        };
+        if let Some(ms) = source.replicated_ms() {
+            self.state.complete_ms = ms.min(self.state.caught_up_ms);
+        }
+        if Instant::now() >= self.may_move_at
+            && let Some(better) = source.better(&regions)
+        {
+            output::note(&format!(
+                "Moving to {}: {} is partitioned or behind.",
+                better.server, source.server
+            ));
+            self.subscription.move_to(&better.server);
+            self.may_move_at = Instant::now() + MOVE_INTERVAL_MIN;
+        }
     }
 
     async fn next_line(&mut self) -> Result<Option<FeedLine>, Failure> {

@@ -226,6 +226,7 @@ fn any_entry() -> impl Strategy<Value = Entry> {
                     generated: None,
                     drops: None,
                     agrees: None,
+                    repairs: Vec::new(),
                     resolver: None,
                 }
             },
@@ -403,6 +404,7 @@ fn small_entry(seq: u64) -> Entry {
         generated: None,
         drops: None,
         agrees: None,
+        repairs: Vec::new(),
         resolver: None,
     }
 }
@@ -748,6 +750,7 @@ fn golden_entry() -> Entry {
         generated: None,
         drops: None,
         agrees: None,
+        repairs: Vec::new(),
         resolver: None,
     }
 }

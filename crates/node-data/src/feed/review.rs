@@ -1,5 +1,7 @@
 //! Detects that a consumer's copy can be wrong although the consumer has applied every line. See docs/develop/change-feed.md.
 
+use std::collections::BTreeMap;
+
 use atoll_core::idempotency::request_hash;
 use atoll_core::{CollectionName, CollectionSpec, Level, ReplicaId, VersionVector};
 use atoll_store::engine::Read;
@@ -25,16 +27,18 @@ impl Feed {
                 scope: scope.clone(),
                 policies: policies.clone(),
                 rescan_from: self.may_predate_policy(state, catalog)?.then(Vec::new),
+                sources: self.possible_sources(catalog),
                 ..CopyState::default()
             },
         };
         self.cursor.seen.merge(&self.cursor.delivered);
         if has_lost_writes(catalog, &self.cursor.seen, &applied)
-            || (self.filter.snapshot
-                && (copy.scope != scope || !self.note_source(&mut copy, state, catalog)?))
+            || (self.filter.snapshot && copy.scope != scope)
+            || self.has_faulty_source(&copy, state, catalog)?
         {
             return Ok(false);
         }
+        self.note_source(&mut copy, &applied, catalog);
         self.cursor.seen.merge(&applied);
         // Values that are read here lack these entries, so their keys must be sent again when the entries arrive.
         if !applied.covers_all(&self.cursor.delivered) {
@@ -68,8 +72,8 @@ impl Feed {
             in_snapshot: true,
             ..CopyState::default()
         };
-        self.note_source(&mut copy, state, catalog)?;
         let applied = query::applied(state)?.vector;
+        self.note_source(&mut copy, &applied, catalog);
         self.cursor = Cursor {
             seen: applied.clone(),
             delivered: applied,
@@ -83,28 +87,41 @@ impl Feed {
         Ok(())
     }
 
-    /// Records that this region supplies values. Returns `false` if values from any source may have been wrong.
-    fn note_source(
+    /// Records that this region supplies values. This node can be behind the previous one.
+    fn note_source(&self, copy: &mut CopyState, applied: &VersionVector, catalog: &Catalog) {
+        if !catalog.regions.is_removed(self.replica) {
+            let seq = applied.get(self.replica);
+            let since = copy.sources.entry(self.replica.0).or_insert(seq);
+            *since = seq.min(*since);
+        }
+    }
+
+    /// Whether a region may have supplied wrong values.
+    fn has_faulty_source(
         &self,
-        copy: &mut CopyState,
+        copy: &CopyState,
         state: &dyn Read,
         catalog: &Catalog,
     ) -> Result<bool, StoreError> {
-        // A force-removed region may have reused dots on a stale data directory, which no vector reveals.
-        if copy
-            .sources
-            .keys()
-            .any(|id| catalog.regions.is_removed(ReplicaId(*id)))
-        {
-            return Ok(false);
-        }
-        match &self.filter.collection {
-            Some(collection) if !catalog.regions.is_removed(self.replica) => {
-                let repairs = unlogged::repairs(state, collection)?;
-                Ok(*copy.sources.entry(self.replica.0).or_insert(repairs) >= repairs)
+        for (&id, &since) in &copy.sources {
+            // A force-removed region may have reused dots on a stale data directory, which no vector reveals.
+            if (self.filter.snapshot && catalog.regions.is_removed(ReplicaId(id)))
+                || unlogged::last_repair(state, ReplicaId(id), self.filter.collection.as_ref())?
+                    > since
+            {
+                return Ok(true);
             }
-            _ => Ok(true),
         }
+        Ok(false)
+    }
+
+    /// A session token does not say where its holder has read.
+    fn possible_sources(&self, catalog: &Catalog) -> BTreeMap<u64, u64> {
+        let regions = catalog.regions.present().filter(|_| !self.starts_now);
+        regions
+            .map(|member| (member.replica.0, self.cursor.delivered.get(member.replica)))
+            .filter(|(_, seq)| *seq > 0)
+            .collect()
     }
 
     /// For a session token or an older cursor, which does not say under which policies its holder has read.

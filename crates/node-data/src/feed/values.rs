@@ -118,7 +118,8 @@ impl Group {
 
     /// A change can arrive before its collection is declared in this region.
     fn key_to_read<'a>(&'a self, line: &'a Line) -> Option<(Lens<'a>, &'a Key)> {
-        let key = line.key.as_ref().filter(|_| self.filter.values)?;
+        let has_value = self.filter.snapshot || (self.filter.values && !line.deletes_key);
+        let key = line.key.as_ref().filter(|_| has_value)?;
         Some((self.catalog.lens(&line.collection)?, key))
     }
 
@@ -183,9 +184,8 @@ impl Group {
                 filter: &self.filter,
                 catalog: &self.catalog,
                 cursor: &cursor,
-                is_deleted: exists.map_or(line.deletes_key, |exists| {
-                    !exists && (line.deletes_key || self.filter.snapshot)
-                }),
+                is_deleted: exists
+                    .map_or(line.deletes_key, |exists| !exists && self.filter.snapshot),
                 slots: (exists == Some(true)).then_some(slots),
             };
             (self.encode)(&change, &mut out);

@@ -42,6 +42,7 @@ fn entry(replica: ReplicaId, seq: u64, dependencies: &[(ReplicaId, u64)]) -> Byt
         generated: None,
         drops: None,
         agrees: None,
+        repairs: Vec::new(),
         resolver: None,
     })
 }

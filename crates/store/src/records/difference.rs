@@ -50,6 +50,13 @@ pub struct SlotCopy {
 }
 
 impl Difference {
+    /// Whether a wrong copy had a valid checksum, so that reads could return it.
+    pub(crate) fn was_readable(&self) -> bool {
+        self.copies
+            .iter()
+            .any(|copy| !copy.is_right && super::slot::decode(copy.record.clone()).is_ok())
+    }
+
     /// Whether an intact copy lost with a value or a counter sum that the winning copy lacks.
     fn has_last_copy(&self) -> bool {
         let intact = |is_right: bool| {

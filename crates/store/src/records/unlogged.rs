@@ -1,15 +1,16 @@
-//! Events that change what readers see without a log entry. The change feed compares its cursors with these records.
+//! Events that change what readers see without a write. The change feed compares its cursors with these records.
 //!
-//! Family `meta`, keys `policy-changed/` · collection and `repairs/` · collection; from level 10 on. Each region has its own.
+//! Family `meta`, from level 10 on. Each region has its own keys `policy-changed/` · collection. The keys
+//! `forgotten//repair/` · replica ID (8) · collection are the same everywhere, and lie in a range that state copies include.
 
-use atoll_core::{CollectionName, VersionVector, wire::pb};
+use atoll_core::{CollectionName, Entry, ReplicaId, VersionVector, wire::pb};
 
 use crate::engine::{Batch, Family, Read};
 use crate::error::StoreError;
 
 const KIND: &str = "unlogged change";
 const POLICY: &[u8] = b"policy-changed/";
-const REPAIRS: &[u8] = b"repairs/";
+const REPAIRS: &[u8] = b"/repair/";
 
 /// What the region had applied when the collection's conflict policy last changed.
 ///
@@ -25,12 +26,16 @@ pub fn policy_changed_at(
     Ok(Some(super::vector(KIND, super::decode(KIND, bytes)?)?))
 }
 
-/// How often anti-entropy has repaired the collection.
+/// The sequence number of a region's last repair of one collection, or of any. 0 if there was none.
 ///
 /// # Errors
 /// When the record cannot be read.
-pub fn repairs(read: &dyn Read, collection: &CollectionName) -> Result<u64, StoreError> {
-    match read.get(Family::Meta, &key(REPAIRS, collection))? {
+pub fn last_repair(
+    read: &dyn Read,
+    region: ReplicaId,
+    collection: Option<&CollectionName>,
+) -> Result<u64, StoreError> {
+    match read.get(Family::Meta, &repair_key(region, collection))? {
         Some(bytes) => Ok(super::decode(KIND, bytes)?),
         None => Ok(0),
     }
@@ -48,19 +53,25 @@ pub(crate) fn note_policy_change(
     );
 }
 
-/// Calls for one collection in one batch count as one repair.
-pub(crate) fn note_repair(
-    read: &dyn Read,
-    collection: &CollectionName,
-    batch: &mut Batch,
-) -> Result<(), StoreError> {
-    let count = repairs(read, collection)? + 1;
-    batch.put(
-        Family::Meta,
-        &key(REPAIRS, collection),
-        &super::encode(&count),
-    );
-    Ok(())
+pub(crate) fn note_repairs(entry: &Entry, batch: &mut Batch) {
+    for collection in entry.repairs.iter().flat_map(|name| [Some(name), None]) {
+        batch.put(
+            Family::Meta,
+            &repair_key(entry.dot.replica, collection),
+            &super::encode(&entry.dot.seq),
+        );
+    }
+}
+
+fn repair_key(region: ReplicaId, collection: Option<&CollectionName>) -> Vec<u8> {
+    let name = collection.map_or("", CollectionName::as_str);
+    [
+        super::forgotten::PREFIX,
+        REPAIRS,
+        &region.0.to_be_bytes()[..],
+        name.as_bytes(),
+    ]
+    .concat()
 }
 
 fn key(prefix: &[u8], collection: &CollectionName) -> Vec<u8> {

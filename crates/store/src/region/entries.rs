@@ -27,7 +27,7 @@ use crate::error::StoreError;
 use crate::placement::Placement;
 use crate::records::applied::Applied;
 use crate::records::arrival::{self, Arrival};
-use crate::records::log_index;
+use crate::records::{log_index, unlogged};
 
 impl Work<'_> {
     /// The frame of this region's next entry: nothing in it yet.
@@ -430,6 +430,7 @@ impl Work<'_> {
         self.next.vector.raise(entry.dot);
         self.next.time = self.next.time.max(entry.time);
         self.next.arrival += 1;
+        unlogged::note_repairs(&entry, &mut self.direct);
         if let Some(returned) = entry.returns {
             self.next.vector.raise(returned.dot);
             self.direct.put(

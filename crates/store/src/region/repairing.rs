@@ -1,14 +1,14 @@
 //! Puts the right copies in place of slots that differed ([`crate::compare`]). A node that has them already changes nothing.
 
 use atoll_core::state::{ReadState, WriteState};
-use atoll_core::{Level, Slot, VersionVector};
+use atoll_core::{Entry, Level, Slot, VersionVector};
 
 use super::Work;
 use super::fields::Writer;
 use crate::compare::{self, Repair};
 use crate::engine::Family;
 use crate::error::StoreError;
-use crate::records::{difference, slot, slot_key, unlogged};
+use crate::records::{difference, slot, slot_key};
 
 impl Work<'_> {
     pub(super) fn repair(&mut self, repair: &Repair) -> Result<(), StoreError> {
@@ -23,11 +23,6 @@ impl Work<'_> {
         self.tx.damage().is_tolerated = true;
         for key in repair.differences.iter().map(|one| &one.slot) {
             let right = right.get(key).cloned().unwrap_or_default();
-            if self.catalog.level >= Level::FEED_COPIES
-                && let Ok(at) = slot_key::decode(key)
-            {
-                unlogged::note_repair(self.read, &at.collection, &mut self.direct)?;
-            }
             let of_users = slot_key::decode(key)
                 .ok()
                 .filter(|at| at.collection.is_access());
@@ -58,12 +53,34 @@ impl Work<'_> {
         }
         self.after_repair()?;
         self.tx.damage().keys.clear();
+        self.announce_repair(repair);
         difference::keep(
             self.read,
             &repair.differences,
             self.catalog.level,
             &mut self.direct,
         )
+    }
+
+    /// Tells all regions, because a consumer of the change feed may have moved on with a wrong value.
+    fn announce_repair(&mut self, repair: &Repair) {
+        let served = repair.differences.iter().filter(|one| one.was_readable());
+        let slots = served.filter_map(|one| slot_key::decode(&one.slot).ok());
+        let mut repairs = Vec::from_iter(
+            slots
+                .map(|at| at.collection)
+                .filter(|name| !name.is_access()),
+        );
+        repairs.dedup();
+        if self.catalog.level >= Level::FEED_COPIES
+            && !repairs.is_empty()
+            && self.may_speak().is_ok()
+        {
+            self.originate_bare(Entry {
+                repairs,
+                ..self.next_entry(self.next.time)
+            });
+        }
     }
 }
 

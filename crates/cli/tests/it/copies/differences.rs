@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use atoll_api::http::{FeedEvent, FeedQuery, Reason};
 use atoll_client::ReadOptions;
 use atoll_core::state::SlotName;
 use atoll_core::{Content, Value};
@@ -166,7 +167,12 @@ async fn a_follower_that_differs_from_its_region_is_repaired() {
     let counting = Counting::start([("eu".to_owned(), client.clone())]);
     counting.more(50).await;
     counting.end().await;
-    let has = client.status().await.unwrap().vector;
+    let mut query = FeedQuery::default();
+    query.collection = Some("pages".into());
+    let mut before = client.subscribe(query.clone());
+    while let Some(line) = before.next().await {
+        query.since = Some(line.unwrap().cursor);
+    }
     until("all have applied it", async || {
         client.nodes().await.ok().filter(|list| {
             list.nodes
@@ -195,11 +201,11 @@ async fn a_follower_that_differs_from_its_region_is_repaired() {
             .filter(|compared| compared.nodes.len() == 3 && compared.differences.is_empty())
     })
     .await;
-    assert_eq!(
-        client.status().await.unwrap().vector,
-        has,
-        "a repair is no entry"
-    );
+    let first = client.subscribe(query.clone()).next().await.unwrap();
+    assert_eq!(first.unwrap().event, Some(FeedEvent::Reset));
+    query.values = true;
+    let error = client.feed(&query).await.unwrap_err();
+    assert_eq!(error.reason(), Some(Reason::CursorExpired));
     client
         .get("pages", "two", &ReadOptions::default())
         .await

@@ -295,3 +295,46 @@ async fn a_subscription_fails_over_and_resumes_after_each_response() {
     }
     assert_eq!(keys, ["a", "b"]);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_consumer_that_is_behind_gets_exactly_the_deletes_that_took_effect() {
+    let (eu, us) = two().await;
+    update_against_delete(&eu, &us).await;
+    put(&eu, "a", 3).await;
+    call(&eu, Method::DELETE, &page("a")).await;
+    put(&eu, "a", 4).await;
+    for query in [VALUES, "collection=pages"] {
+        let lines = feed(&eu, query).await;
+        let deleted = Vec::from_iter(lines.iter().map(|line| line["deleted"] == true));
+        assert_eq!(
+            deleted,
+            [false, false, false, false, true, false],
+            "{query}"
+        );
+        assert_eq!(lines[4].get("value"), None);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn values_that_arrived_before_their_declaration_are_sent_after_it() {
+    let ((eu, us), mut mirror) = (two().await, Mirror::default());
+    until(&us, "/v1/status", |status| {
+        status["level"]["now"] == atoll_core::Level::NEWEST.0
+    })
+    .await;
+    let declared = json!({"collections": [{"name": "late", "type": "Register"}]});
+    eu.done(Method::PUT, "/v1/admin/collections", &declared)
+        .await;
+    let write = eu
+        .ask(Method::PUT, "/v1/collections/late/keys/k")
+        .header("atoll-write-concern", "all")
+        .header("atoll-timeout", "30s");
+    assert_eq!(write.json(&1).send().await.unwrap().status(), 200);
+    assert_eq!(
+        mirror.catch_up(&us, "values=true").await,
+        json!({"k": null})
+    );
+    us.done(Method::PUT, "/v1/admin/collections", &declared)
+        .await;
+    assert_eq!(mirror.catch_up(&us, "values=true").await, json!({"k": 1}));
+}

@@ -140,6 +140,7 @@ impl Region {
             generated: None,
             drops: None,
             agrees: None,
+            repairs: Vec::new(),
             resolver: None,
         };
         self.log.push(entry.dot, None, encode_entry(&entry));

@@ -3,7 +3,7 @@
 use atoll_core::{Level, Policy, Slot, UpdateDelete};
 use atoll_store::compare::Repair;
 use atoll_store::records::difference::{self, Difference, KEPT_MAX, SlotCopy};
-use atoll_store::records::{slot, slot_key};
+use atoll_store::records::{slot, slot_key, unlogged};
 use atoll_store::{Command, Upkeep, query};
 
 use super::commands::{all_types, at, configure, intent, key, name, put};
@@ -48,5 +48,49 @@ fn routine_repairs_do_not_displace_the_last_copy_of_a_value() {
         let kept = difference::read(&*engine).unwrap();
         assert_eq!(kept.contains(&removal), is_kept);
         assert_eq!(kept.len(), KEPT_MAX + usize::from(is_kept));
+    }
+}
+
+#[test]
+fn other_regions_learn_of_a_repair_only_if_a_wrong_copy_was_readable() {
+    for (level, is_damaged, is_announced) in [
+        (Level::NINTH, false, false),
+        (Level::FEED_COPIES, true, false),
+        (Level::FEED_COPIES, false, true),
+    ] {
+        let mut regions = Regions::announced(2);
+        regions.apply(
+            0,
+            configure(all_types(&Policy::LastWriterWins, UpdateDelete::UpdateWins)),
+        );
+        regions.apply(0, Command::Level { now: at(1), level });
+        let dot = regions.write(0, 2, &[intent("r", "k", put("1"))]).unwrap();
+        let [repaired, other] = [0_usize, 1].map(|place| regions.seats[place].engine().clone());
+        let (_, right) = query::root(&*repaired, &name("r"), &key("k"))
+            .unwrap()
+            .remove(0);
+        let wrong = Slot {
+            is_damaged,
+            ..Slot::default()
+        };
+        let copies = [(right, true), (wrong, false)].map(|(held, is_right)| SlotCopy {
+            nodes: Vec::new(),
+            record: slot::encode_checked(&held).into(),
+            is_right,
+        });
+        let repair = Repair {
+            vector: regions.applied(0).into(),
+            differences: vec![Difference {
+                slot: slot_key::key_prefix(&name("r"), &key("k")).into(),
+                found_ms: 0,
+                copies: copies.into(),
+            }],
+        };
+        regions.apply(0, Command::Upkeep(Upkeep::Repair(repair)));
+        regions.settle();
+        let found = [Some(name("r")), None, Some(name("d"))].map(|only| {
+            unlogged::last_repair(&*other, dot.replica, only.as_ref()).unwrap() > dot.seq
+        });
+        assert_eq!(found, [is_announced, is_announced, false]);
     }
 }
