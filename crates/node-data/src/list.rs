@@ -114,6 +114,9 @@ impl Data {
             .map(|standing| standing.rights.readable(collection.as_str()));
         let some = lookup.under.iter().flatten().next();
         self.check_right(Verb::Read, collection, some.map_or("", String::as_str))?;
+        lookup
+            .under
+            .take_if(|prefixes| prefixes.iter().any(String::is_empty));
         let (catalog, path) = (self.node().catalog(), Path::from_pointer(field));
         let spec = lens(&catalog, collection)?.spec;
         if catalog.has_revisions(collection) {

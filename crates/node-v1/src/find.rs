@@ -8,7 +8,7 @@ use atoll_api::http::FindQuery;
 use atoll_core::Key;
 use atoll_core::field::{Field, FieldType};
 use atoll_core::scalar::Scalar;
-use atoll_core::selector::{IndexRanges, Projection, type_of};
+use atoll_core::selector::{IndexRanges, Projection};
 use atoll_core::view::Lens;
 use atoll_core::{CollectionSpec, Path};
 use atoll_store::lookup::Lookup;
@@ -105,15 +105,9 @@ fn lookup(query: &FindQuery, spec: Option<&CollectionSpec>) -> Result<Lookup, Re
         field
     };
     let (from, to) = (parse(&query.from, bounded)?, parse(&query.to, bounded)?);
-    // The index stores a missing second field as null.
-    if equals.is_some() && from.iter().chain(&to).any(|bound| bound.json().is_null()) {
-        return Err(invalid(
-            "null cannot bound the second field of an index; use a filter",
-        ));
-    }
     let ranges = match (
         equals.as_ref().map(IndexRanges::equal),
-        range(from.as_ref(), to.as_ref())?,
+        range(from.as_ref(), to.as_ref()),
     ) {
         (Some(first), Some(second)) => first.followed_by(&second),
         (first, second) => first.or(second).unwrap_or_default(),
@@ -138,22 +132,19 @@ fn lookup(query: &FindQuery, spec: Option<&CollectionSpec>) -> Result<Lookup, Re
     })
 }
 
-/// A range contains only values of the type of its bounds.
-fn range(from: Option<&Scalar>, to: Option<&Scalar>) -> Result<Option<IndexRanges>, Refused> {
-    if let Some((from, to)) = from.zip(to) {
-        let (from, to) = (type_of(from.json()), type_of(to.json()));
-        if from != to {
-            return Err(invalid(format!(
-                "from is a {from}, but to is a {to}; use bounds of one type, with double quotes around a string that looks like JSON"
-            )));
+/// A range stays within the type of its bounds, unless they have two types. `from=null` is the start of the index.
+fn range(from: Option<&Scalar>, to: Option<&Scalar>) -> Option<IndexRanges> {
+    let Some(from) = from else {
+        return to.map(IndexRanges::at_most);
+    };
+    match to {
+        // In `from=2026&to=2026-06`, the number also bounds the strings.
+        Some(to) if from.json().is_number() && to.json().is_string() => {
+            let strings = Scalar::new(from.to_string().into())
+                .map(|text| IndexRanges::spanning(&text, Some(to)));
+            IndexRanges::union([Some(IndexRanges::at_least(from)), strings].into_iter())
         }
+        None if !from.json().is_null() => Some(IndexRanges::at_least(from)),
+        _ => Some(IndexRanges::spanning(from, to)),
     }
-    let bounds = [
-        from.map(IndexRanges::at_least),
-        to.map(IndexRanges::at_most),
-    ];
-    Ok(bounds
-        .into_iter()
-        .flatten()
-        .reduce(|a, b| a.intersection(&b)))
 }

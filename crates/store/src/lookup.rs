@@ -1,11 +1,14 @@
 //! Finds Documents by a declared field. A row of the index is a hint: the key is read, and the policy decides.
 
+mod readable;
+
 use std::ops::Bound;
 
 use atoll_core::selector::IndexRanges;
 use atoll_core::view::Lens;
 use atoll_core::{Key, expiry};
 
+use self::readable::ReadableRows;
 use crate::engine::{Direction, Family, Read, flow};
 use crate::error::StoreError;
 use crate::query::{self, Slots};
@@ -15,6 +18,8 @@ use crate::transaction::Transaction;
 
 /// Rows that are fetched at once when the first ones have not filled the page.
 const MORE_ROWS: usize = 256;
+/// Rows of unreadable keys that are skipped before each step of [`ReadableRows`].
+const SKIPPED_ROWS: usize = 2048;
 
 /// Which keys are wanted.
 #[derive(Debug, Clone, Default)]
@@ -77,7 +82,7 @@ impl Lookup {
         };
         let (mut next, mut count) = (self.start.clone(), self.limit);
         loop {
-            let mut rows = self.rows(read, index, next.as_deref(), count + 1)?;
+            let mut rows = self.rows(read, lens, index, next.as_deref(), count + 1)?;
             next = if rows.len() > count { rows.pop() } else { None };
             for row in rows {
                 if is_full(keys.len(), bytes) {
@@ -103,7 +108,12 @@ impl Lookup {
             if next.is_none() || is_full(keys.len(), bytes) {
                 return Ok(Matches { keys, next });
             }
-            count = MORE_ROWS;
+            // With `under`, each fetch can read all of the caller's keys.
+            count = if self.under.is_some() {
+                scan.remaining()
+            } else {
+                MORE_ROWS
+            };
         }
     }
 
@@ -118,18 +128,48 @@ impl Lookup {
     fn rows(
         &self,
         read: &dyn Read,
+        lens: &Lens<'_>,
         index: &Index,
         start: Option<&[u8]>,
         count: usize,
     ) -> Result<Vec<Vec<u8>>, StoreError> {
-        let mut ranges = Vec::from_iter(self.ranges.as_slice());
+        let narrowed = self
+            .under
+            .as_ref()
+            .and_then(|prefixes| self.ranges.of_keys(&index.field, prefixes));
+        let ranges = narrowed.as_ref().unwrap_or(&self.ranges);
+        let mut readable = ReadableRows::new(self, start, count);
+        let (mut rows, mut from) = (Vec::new(), start.map(<[u8]>::to_vec));
+        loop {
+            from = self.add_rows(read, index, ranges, from.as_deref(), count, &mut rows)?;
+            if from.is_none() {
+                return Ok(rows);
+            }
+            if let Some(rows) = readable.step(read, lens, &index.field)? {
+                return Ok(rows);
+            }
+        }
+    }
+
+    /// Extends `rows` to `count` rows. If it stops early after [`SKIPPED_ROWS`], returns the last row that it skipped.
+    fn add_rows(
+        &self,
+        read: &dyn Read,
+        index: &Index,
+        ranges: &IndexRanges,
+        start: Option<&[u8]>,
+        count: usize,
+        rows: &mut Vec<Vec<u8>>,
+    ) -> Result<Option<Vec<u8>>, StoreError> {
+        let mut ranges = Vec::from_iter(ranges.as_slice());
         let direction = if self.reverse {
             ranges.reverse();
             Direction::Backward
         } else {
             Direction::Forward
         };
-        let (skipped, mut rows) = (index.row(b"", b"").len(), Vec::new());
+        let prefix_bytes = index.row(b"", b"").len();
+        let (mut skipped, mut stopped_at) = (0_usize, None::<Vec<u8>>);
         for range in ranges {
             let (mut from, mut to) = (index.row(&range.from, b""), index.row(&range.to, b""));
             match start {
@@ -146,17 +186,21 @@ impl Lookup {
                 Bound::Excluded(&to),
                 direction,
                 &mut |row, _| {
-                    if self.is_wanted(index, &row[skipped..]) {
-                        rows.push(row[skipped..].to_vec());
+                    let row = &row[prefix_bytes..];
+                    if self.is_wanted(index, row) {
+                        rows.push(row.to_vec());
+                    } else {
+                        skipped += 1;
+                        stopped_at = (skipped == SKIPPED_ROWS).then(|| row.to_vec());
                     }
-                    flow(rows.len() < count)
+                    flow(rows.len() < count && stopped_at.is_none())
                 },
             )?;
-            if rows.len() == count {
+            if rows.len() == count || stopped_at.is_some() {
                 break;
             }
         }
-        Ok(rows)
+        Ok(stopped_at)
     }
 }
 

@@ -48,6 +48,10 @@ impl<'a> Scan<'a> {
         is_visible && (self.predicate)(slots)
     }
 
+    pub(crate) fn remaining(&self) -> usize {
+        self.keys_max.saturating_sub(self.examined())
+    }
+
     pub(crate) fn is_exhausted(&self) -> bool {
         self.examined() >= self.keys_max
     }

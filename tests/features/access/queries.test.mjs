@@ -39,3 +39,24 @@ test("a change of permissions resets a consumer of the change feed", async (t) =
   await store.call("PUT", "eu", "/v1/access/users/ann", { permissions: [...OWN, may("Read", "pages", "bob/")] });
   assert.deepEqual(await read(), ["reset", "ann/a", "bob/a"]);
 });
+
+test("a lookup pages through a user's keys among many unreadable ones", async (t) => {
+  const store = await closed(t, { nodes: ["eu"], collections: [{ name: "people", type: "Document", fields: [{ path: "/n" }] }] });
+  const ann = as(store, "eu", await admit(store, "ann", { permissions: OWN }));
+  // Both gaps exceed what a lookup skips before it turns to the user's own keys.
+  const own = [0, 1, 2500, 2501, 5000];
+  const operations = Array.from({ length: 5001 }, (_, n) => ({ collection: "people", key: `${own.includes(n) ? "ann" : "bob"}/${9000 - n}`, put: { n } }));
+  await store.call("POST", "eu", "/v1/batch", { operations });
+  const even = `filter=${encodeURIComponent(JSON.stringify({ n: { $mod: [2, 0] } }))}`;
+  const cases = { "from=0": own, "reverse=true": own.toReversed(), "from=1&to=4999": [1, 2500, 2501], "equals=2500": [2500], "equals=7": [], [even]: [0, 2500, 5000] };
+  for (const [query, expected] of Object.entries(cases)) {
+    const found = [];
+    for (let [page, start] = [0, ""]; start !== undefined && page <= own.length; page++) {
+      const { items, next } = (await ann("GET", `/v1/collections/people/keys?field=/n&values=true&limit=2&${query}${start}`)).json;
+      found.push(...items.map(({ value }) => value.n));
+      assert.ok(!Buffer.from(next ?? "", "base64url").includes("bob/"), query);
+      start = next && `&start=${next}`;
+    }
+    assert.deepEqual(found, expected, query);
+  }
+});

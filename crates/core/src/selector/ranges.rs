@@ -112,6 +112,29 @@ impl IndexRanges {
         IndexRanges::between(type_range(value).from, after(value.as_bytes()))
     }
 
+    /// The values from `from` to `to` in the order of the index, across types. Without `to`, the range has no end.
+    #[must_use]
+    pub fn spanning(from: &Scalar, to: Option<&Scalar>) -> Self {
+        IndexRanges::between(
+            from.as_bytes().to_vec(),
+            after(to.map(Scalar::as_bytes).unwrap_or_default()),
+        )
+    }
+
+    /// The rows of keys with one of these prefixes. `None` unless each range is in key order, and few ranges result.
+    #[must_use]
+    pub fn of_keys(&self, field: &Field, prefixes: &[String]) -> Option<Self> {
+        let is_in_key_order =
+            self.equalities == 1 + usize::from(field.then.is_some()) && !self.is_bounded;
+        let keys = IndexRanges::union(
+            prefixes
+                .iter()
+                .map(|prefix| Some(IndexRanges::with_prefix(prefix.as_bytes()))),
+        )?;
+        (is_in_key_order && self.ranges.len() * keys.ranges.len() <= COMBINATIONS_MAX)
+            .then(|| self.followed_by(&keys))
+    }
+
     /// All rows that begin with these bytes.
     #[must_use]
     pub fn with_prefix(prefix: &[u8]) -> Self {
@@ -168,7 +191,7 @@ impl IndexRanges {
     }
 
     /// Of ranges of one field. `None` if a part is.
-    fn union(parts: impl Iterator<Item = Option<IndexRanges>>) -> Option<Self> {
+    pub fn union(parts: impl Iterator<Item = Option<IndexRanges>>) -> Option<Self> {
         let parts: Vec<IndexRanges> = parts.collect::<Option<_>>()?;
         let is_bounded = parts.iter().any(|part| part.is_bounded);
         let mut ranges = Vec::from_iter(parts.into_iter().flat_map(|part| part.ranges));

@@ -62,7 +62,13 @@ async fn an_index_finds_the_same_documents_as_a_scan() {
         eu GET indexed/keys?field=/a&to=9&count=true => 200 "count":14
         eu GET indexed/keys?field=/a&equals=1&to=z => 200 "count":2
         eu GET indexed/keys?field=/a&equals=1&filter={"b":true} => 200 "count":1 "scanned":1
-        eu GET indexed/keys?field=/a&from=1&to=x => 400 number string
+        eu GET indexed/keys?field=/a&from=1&to=x => 200 "count":21
+        eu GET indexed/keys?field=/a&from=x&to=1 => 200 "count":0
+        eu GET indexed/keys?field=/a&from=null => 200 "count":41
+        eu GET indexed/keys?field=/a&equals=1&to=null => 200 "count":2
+        eu PUT indexed/keys/old {"c": "2025-03"}
+        eu PUT indexed/keys/new {"c": "2026-03"}
+        eu GET indexed/keys?field=/c&from=2026&to=2026-06 => 200 "count":1 "new"
         eu GET indexed/keys?filter={"a":{"$near":1}} => 400 $near
         eu GET indexed/keys?filter= => 400 selector
         eu GET indexed/keys?filter={}&start=~page.! => 400 token
@@ -193,4 +199,25 @@ async fn selectors_see_merged_values_and_conditions_never_replace_siblings_unsee
     "#,
         )
         .await;
+}
+
+#[tokio::test]
+async fn a_conditional_write_cannot_move_a_key_to_another_home() {
+    let spec = "type: Document, writes: {at: Home, home: {by: Field, field: /site}}";
+    let store = Store::start(&manifest(&[("seats", spec)])).await;
+    let script = r#"
+        us PUT seats/keys/k {"site": "first", "state": "held"}
+        settle
+        eu PATCH seats/keys/k?if={"state":"held"} {"state": "sold"}
+        ap PATCH seats/keys/k?if={"state":"held"} {"state": "sold"} => 412
+    "#;
+    store.play(script).await;
+    // Values are hashed, so some of these have the same home.
+    let mut reasons = Vec::new();
+    for site in 0..20 {
+        let request = format!(r#"us PUT seats/keys/k?if={{"state":"held"}} {{"site": "s{site}"}}"#);
+        reasons.push(store.ask(&request).await.body);
+    }
+    let reasons = column(&reasons, "reason");
+    assert!(reasons.contains(&"SeveralHomes"), "{reasons:?}");
 }

@@ -142,3 +142,27 @@ fn level_four_keeps_its_bytes() {
         Command::Remote { .. }
     )));
 }
+
+#[test]
+fn apply_rejects_a_selector_condition_below_its_level() {
+    for (level, is_accepted) in [(Level::NINTH, false), (Level::SELECTORS, true)] {
+        let mut regions = Regions::announced(1);
+        let collections = all_types(&Policy::LastWriterWins, UpdateDelete::UpdateWins);
+        let mut delete = intent("d", "k", Action::Delete);
+        delete.condition =
+            Some(atoll_core::selector::WriteCondition::new("{}", &collections[1]).unwrap());
+        regions.apply(0, configure(collections));
+        regions.apply(0, Command::Level { now: at(1), level });
+        regions.write(0, 2, &[intent("d", "k", put("{}"))]);
+        let group = regions.apply(
+            0,
+            Command::Write {
+                now: at(3),
+                requests: vec![request(&[delete])],
+            },
+        );
+        assert!(
+            matches!(&group.outcomes[..], [Outcome::Written(results)] if results[0].is_ok() == is_accepted)
+        );
+    }
+}
