@@ -125,6 +125,12 @@ def commands(shrink: int) -> Workloads:
     yield "changeElement", web("POST", "/v1/inspect/elements", element, also=[412])
     yield "listKeys with a large key", web("GET", "/v1/collections/mixed/keys")
     yield "getKey beyond the node's memory", web("GET", "/v1/collections/mixed/keys/list", also=[413])
+    part = {"append": {"set": [f"{n:050}" for n in members]}}
+    yield "batch that appends many elements", web("POST", "/v1/batch", {"operations": [{"collection": "mixed", "key": "imported", "patch": part}]})
+    # In base64: a hash whose field "a" has 7.5 MiB of 0xFF.
+    binary = {"append": {"aGFzaA==": {"YQ==": "////" * (5 * MIB // 2 // shrink)}}, "base64": True}
+    yield "batch that appends binary data", web("POST", "/v1/batch", {"operations": [{"collection": "mixed", "key": "binary", "patch": binary}]})
+    yield "patchKey of a large list", web("PATCH", "/v1/collections/mixed/keys/list", {"append": {"list": ["x"]}, "part": 1})
     yield "redis:streams", redis(["XADD", "stream", "MAXLEN", 4, "*", *members])
     yield "redis:stream_reads", redis(["XRANGE", "stream", "-", "+"], ["XREAD", "BLOCK", 1, "STREAMS", "stream", 0])
     yield "redis:keys", redis(["COPY", "hash", "copy", "REPLACE"], ["DEL", "list"])

@@ -67,7 +67,7 @@ def append_to_stream(eu: Node, _us: Node) -> None:
 
 
 def append_to_list(eu: Node, _us: Node) -> None:
-    operations = [{"collection": "imported", "key": "jobs", "patch": {"append": {"list": [job]}}} for job in "ab"]
+    operations = [{"collection": "imported", "key": "jobs", "patch": {"append": {"list": [job]}, "part": part}} for part, job in enumerate("ab")]
     eu.call("POST", "/v1/batch", {"operations": operations})
 
 

@@ -46,7 +46,7 @@ impl ExportCommand {
         if exported.unresolved > 0 {
             let keys = wording::counted(exported.unresolved, "key has", "keys have");
             output::note(&format!(
-                "{keys} several siblings. Before importing the file, choose one sibling per key as \"value\"."
+                "{keys} several siblings. An import writes their values as concurrent versions again."
             ));
         }
         let written = wording::counted(exported.written, "key", "keys");

@@ -12,7 +12,7 @@ use atoll_client::{Client, ReadOptions};
 use super::checkpoint::{Checkpoint, Exporting};
 use super::form::Form;
 use super::leaves::Database;
-use super::{drops, texts};
+use super::{drops, oversized, texts};
 use crate::failure::Failure;
 use crate::output;
 use crate::progress;
@@ -92,6 +92,16 @@ impl Export {
         bar.set_position(sink.kept);
         let (mut written, resume_at) = (0, sink.resume_at());
         let mut write = |items: &[KeyItem], deleted: &[String]| {
+            for item in items {
+                if let Some(limit) =
+                    data_type.and_then(|kind| oversized::exceeded_limit(kind, item))
+                {
+                    output::note(&format!(
+                        "An import will reject key {:?}: {limit}. Reduce the value, or take a backup.",
+                        item.key
+                    ));
+                }
+            }
             written += items.len() as u64;
             bar.set_position(sink.kept + written);
             sink.write(items, deleted)
@@ -327,7 +337,7 @@ fn part_of(path: &Path) -> PathBuf {
     path.with_file_name(name)
 }
 
-/// Whether nobody chose among its siblings: no import takes it so.
+/// Whether nobody chose among its siblings.
 fn is_unresolved(item: &KeyItem) -> bool {
     item.value.is_none() && item.value_base64.is_none() && item.siblings.is_some()
 }

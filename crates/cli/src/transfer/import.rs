@@ -69,11 +69,12 @@ impl Import {
             .as_ref()
             .and_then(|rules| rules.writes.as_ref()?.home.as_ref()?.field.clone());
         let mut declared: Vec<String> = home.into_iter().collect();
-        if let Some(fields) = rules
+        if let Some(mut fields) = rules
             .as_ref()
             .and_then(CollectionDefinition::field_definitions)
         {
             origin.cells.declare(&fields);
+            fields.sort_by_key(|field| field.required != Some(true));
             declared.extend(fields.iter().map(|field| field.path.clone()));
         }
         let store = client.members().await?.store;

@@ -41,6 +41,9 @@ pub(crate) fn operation(
         (Some(_), Some(_)) => {
             return Err("the record has both value and valueBase64: remove one".to_owned());
         }
+        (None, None) if siblings.is_some() && data_type == DataType::Register => {
+            operation.ops = siblings.map(super::siblings::encode).transpose()?;
+        }
         (None, None) if siblings.is_some() => {
             return Err("the record has several siblings: keep one of them as value".to_owned());
         }

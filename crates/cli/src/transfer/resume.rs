@@ -9,8 +9,8 @@ use atoll_api::manifest::DataType;
 use atoll_client::{Client, ReadOptions};
 use serde_json::Value;
 
-use super::line;
 use super::reading::Reading;
+use super::{line, siblings};
 use crate::failure::Failure;
 
 const KEYS_PER_READ: usize = 1000;
@@ -86,6 +86,9 @@ fn key_ref(write: &BatchItem) -> KeyRef {
 
 /// `None` if the key has no single JSON value to compare.
 fn is_stored(write: &BatchItem, item: &ReadItem, data_type: DataType) -> Option<bool> {
+    if let Some(versions) = siblings::of(write, data_type) {
+        return Some(siblings::are_stored(&versions, item));
+    }
     if write.ops.is_none() && write.put == item.value && write.put_base64 == item.value_base64 {
         return Some(true);
     }

@@ -7,6 +7,7 @@ use atoll_api::manifest::DataType;
 use atoll_client::{Client, ClientError, WriteOptions};
 use futures_util::future::join_all;
 
+use super::siblings;
 use super::split::{PAYLOAD_BYTES_MAX, split};
 use crate::failure::Failure;
 
@@ -19,6 +20,9 @@ const TOGETHER_BYTES_MAX: usize = 8 << 20;
 const TOGETHER_MAX: usize = 5000;
 /// Fields or elements per part of a large key, and parts per request. Small nodes and long field names need the later sizes.
 const PART_SIZES: [(usize, usize); 4] = [(8000, 8), (8000, 1), (500, 1), (32, 1)];
+
+/// The feature level that allows appending to a Mixed key.
+const APPENDS_LEVEL: u8 = 10;
 
 /// The write of one record. With `delete` beside its value, the Document is written and then soft-deleted.
 #[derive(Clone)]
@@ -52,7 +56,8 @@ impl Numbered {
         let (mut write, mut delete) = (self.write.clone(), BatchItem::default());
         (delete.collection, delete.key) = (write.collection.clone(), write.key.clone());
         delete.delete = std::mem::take(&mut write.delete);
-        [Some(write), delete.delete.then_some(delete)]
+        let has_change = !delete.delete || write.change().is_ok();
+        [has_change.then_some(write), delete.delete.then_some(delete)]
             .into_iter()
             .flatten()
     }
@@ -61,7 +66,8 @@ impl Numbered {
 impl Sender<'_> {
     /// As one batch; else one by one, since only nodes know the homes. Answers with those that wait.
     pub(crate) async fn send(self, writes: Vec<Numbered>) -> Result<Vec<Numbered>, Failure> {
-        if !fits_request(&writes) {
+        let has_siblings = |one: &Numbered| siblings::of(&one.write, self.data_type).is_some();
+        if !fits_request(&writes) || writes.iter().any(has_siblings) {
             return self.each(writes).await;
         }
         match self.together(&writes).await {
@@ -111,6 +117,9 @@ impl Sender<'_> {
 
     /// Writes one key, in parts if the key exceeds the limits of one write.
     async fn alone(self, one: &Numbered) -> Result<(), ClientError> {
+        if let Some(versions) = siblings::of(&one.write, self.data_type) {
+            return Box::pin(siblings::write(self.client, &one.write, versions)).await;
+        }
         let (whole, mut rejection) = (std::slice::from_ref(one), None);
         if fits_request(whole) {
             match self.together(whole).await {
@@ -118,7 +127,10 @@ impl Sender<'_> {
                 result => return result,
             }
         }
-        for (slots_max, parts_max) in PART_SIZES {
+        // The first part must not replace a key that cannot be completed.
+        let can_split = self.data_type != DataType::Mixed || self.can_append().await?;
+        let sizes: &[(usize, usize)] = if can_split { &PART_SIZES } else { &[] };
+        for &(slots_max, parts_max) in sizes {
             let Some(parts) = split(&one.write, self.data_type, self.declared, slots_max) else {
                 break;
             };
@@ -137,6 +149,11 @@ impl Sender<'_> {
             // The server's response names the limit.
             None => self.together(whole).await,
         }
+    }
+
+    async fn can_append(self) -> Result<bool, ClientError> {
+        let status = Box::pin(self.client.status()).await?;
+        Ok(status.level.is_some_and(|level| level.now >= APPENDS_LEVEL))
     }
 
     async fn in_parts(self, mut parts: &[Numbered], parts_max: usize) -> Result<(), ClientError> {

@@ -4,7 +4,9 @@
 
 use atoll_api::http::{BatchItem, REQUEST_BYTES_MAX, RawJson, VALUE_BYTES_MAX, mixed_names};
 use atoll_api::manifest::DataType;
-use serde_json::{Map, Value, json};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Map, Value};
 
 /// Leaves space for the key and the rest of the request.
 pub(super) const PAYLOAD_BYTES_MAX: usize = REQUEST_BYTES_MAX - (16 << 10);
@@ -13,7 +15,8 @@ const PATH_BYTES_MAX: usize = 4096;
 
 /// Parts that set at most `slots_max` fields or elements each. Returns `None` if something indivisible is too large.
 ///
-/// A Document's first part has the fields at the JSON pointers `declared`, which can be required or select the home region.
+/// A Document's first part has the fields at the JSON pointers `declared`, as far as they fit. Those that are required
+/// or select the home region must come first.
 pub(super) fn split(
     write: &BatchItem,
     data_type: DataType,
@@ -44,19 +47,30 @@ pub(super) fn split(
     packer.flush();
     let (count, mut parts) = (packer.parts.len(), Vec::new());
     for (index, text) in packer.parts.into_iter().enumerate() {
+        let mut part = BatchItem::default();
+        (part.collection, part.key) = (write.collection.clone(), write.key.clone());
+        let is_binary = data_type == DataType::Mixed && text.len() > bytes_max;
+        if is_binary && index == 0 {
+            // PUT has no base64 form.
+            let mut delete = part.clone();
+            delete.delete = true;
+            parts.push(delete);
+        }
+        let text = if is_binary { in_base64(&text)? } else { text };
         if text.len() > bytes_max {
             return None;
         }
-        let mut part = BatchItem::default();
-        (part.collection, part.key) = (write.collection.clone(), write.key.clone());
         (part.expires_after, part.expires_at) = (write.expires_after, write.expires_at);
         part.delete = write.delete && index + 1 == count;
-        let (change, text) = if index < puts {
+        let (change, text) = if index < puts && !is_binary {
             (&mut part.put, text)
         } else if data_type == DataType::Document {
             (&mut part.patch, text)
         } else if data_type == DataType::Mixed {
-            (&mut part.patch, format!("{{\"append\":{text}}}"))
+            (
+                &mut part.patch,
+                format!(r#"{{"append":{text},"part":{index},"base64":{is_binary}}}"#),
+            )
         } else {
             (&mut part.ops, text)
         };
@@ -64,6 +78,12 @@ pub(super) fn split(
         parts.push(part);
     }
     (count > 0).then_some(parts)
+}
+
+/// JSON can take six bytes for each byte of a binary value.
+fn in_base64(part: &str) -> Option<String> {
+    let encode = |text: &str| Some(STANDARD.encode(mixed_names::bytes(text)));
+    Some(mixed_names::convert(serde_json::from_str(part).ok()?, &encode)?.to_string())
 }
 
 /// Distributes values among JSON objects of bounded size.
@@ -95,7 +115,9 @@ impl Packer {
                 .map(|name| name.replace("~1", "/").replace("~0", "~"))
                 .collect();
             let names: Vec<&str> = names.iter().map(String::as_str).collect();
-            if let Some(index) = leaves.iter().position(|(path, _)| path.starts_with(&names)) {
+            if let Some(index) = leaves.iter().position(|(path, _)| path.starts_with(&names))
+                && self.bytes + bytes_of(&leaves[index].0, leaves[index].1) <= self.bytes_max
+            {
                 let (path, value) = leaves.remove(index);
                 self.set(&path, value);
             }
@@ -124,18 +146,14 @@ impl Packer {
 
     fn mixed(&mut self, content: &Map<String, Value>) -> Option<()> {
         let (kind, value) = content.iter().next().filter(|_| content.len() == 1)?;
-        // Each append scans the key, and has no limit on elements, so fewer parts are faster.
+        // An append has higher limits than other writes.
         self.slots_max *= 8;
         self.bytes_max *= 4;
         match kind.as_str() {
             "string" => {
-                // JSON can take six bytes for each byte of a binary string.
-                let bytes = mixed_names::bytes(value.as_str()?);
-                for chunk in bytes.chunks(VALUE_BYTES_MAX) {
-                    self.parts
-                        .push(json!({ "string": mixed_names::text(chunk) }).to_string());
-                }
-                (bytes.len() <= atoll_api::http::MIXED_VALUE_BYTES_MAX).then_some(())
+                self.set(&["string"], value);
+                let bytes = mixed_names::bytes(value.as_str()?).len();
+                (bytes <= atoll_api::http::MIXED_VALUE_BYTES_MAX).then_some(())
             }
             "stream" => {
                 self.extend(&["stream", "entries"], value.get("entries")?.as_array()?);
@@ -181,11 +199,7 @@ impl Packer {
 
     /// The place at `path`, in a part that has space for `value`.
     fn reserve(&mut self, path: &[&str], value: &Value) -> &mut Value {
-        let names: usize = path
-            .iter()
-            .map(|name| crate::json::quoted(name).len() + 5)
-            .sum();
-        let bytes = names + value.to_string().len();
+        let bytes = bytes_of(path, value);
         if self.slots + path.len() > self.slots_max || self.bytes + bytes > self.bytes_max {
             self.flush();
         }
@@ -207,6 +221,12 @@ impl Packer {
             self.current = Value::Null;
         }
     }
+}
+
+/// An upper bound for what a value adds to a part.
+fn bytes_of(path: &[&str], value: &Value) -> usize {
+    let names = path.iter().map(|name| crate::json::quoted(name).len() + 5);
+    names.sum::<usize>() + value.to_string().len()
 }
 
 /// Returns `None` if a path is too long, so that no part replaces a Document that cannot be completed.
@@ -232,6 +252,8 @@ fn collect_leaves<'a>(
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
+    use serde_json::json;
+
     use super::*;
 
     fn parts(data_type: DataType, value: &Value, slots_max: usize) -> Option<Vec<String>> {
@@ -267,7 +289,7 @@ mod tests {
         let list = json!({"list": [1, 2, 3, 4, 5, 6, 7, 8, 9]});
         let expected = [
             r#"{"put":{"list":[1,2,3,4,5,6,7,8]}}"#,
-            r#"{"patch":{"append":{"list":[9]}}}"#,
+            r#"{"patch":{"append":{"list":[9]},"part":1,"base64":false}}"#,
         ];
         assert_eq!(parts(DataType::Mixed, &list, 1).unwrap(), expected);
     }

@@ -79,7 +79,11 @@ impl<R: BufRead> Table<R> {
             options,
             &mut table.warnings,
         );
-        if names.len() == 2 && !super::line::holds_objects(data_type) {
+        // A Register can also store the whole row.
+        if names.len() == 2
+            && data_type != DataType::Register
+            && !super::line::holds_objects(data_type)
+        {
             for column in &mut table.columns {
                 if !column.is_key && column.name.eq_ignore_ascii_case("value") {
                     column.name.make_ascii_lowercase();
@@ -95,12 +99,14 @@ impl<R: BufRead> Table<R> {
         let keys = origin.key.iter().flat_map(|key| key.split(','));
         let mut expected = keys.chain(origin.cells.columns.keys().map(String::as_str));
         if origin.cells.header_line.is_some()
-            || key::usual(&names).is_some()
             || expected.any(|name| key::find(&names, name).is_some())
         {
             return Ok(());
         }
         header::check_plausible(first, below).map_err(invalid_header)?;
+        if key::usual(&names).is_some() {
+            return Ok(());
+        }
         self.warnings.add("header", "", || {
             format!("Line {} was read as the header row: {}. If the file has no header, name the columns with --columns.", first.line, key::listed(&names))
         });
@@ -203,8 +209,14 @@ fn detect_dialect(
         .first()
         .map(|row| row.cells.as_slice())
         .unwrap_or_default();
-    dialect.skips_space =
-        first.len() > 1 && first[1..].iter().all(|cell| cell.text.starts_with(' '));
+    dialect.skips_space = options.delimiter.is_none()
+        && first.len() > 1
+        && first[1..].iter().all(|cell| cell.text.starts_with(' '));
+    if dialect.skips_space {
+        warnings.add("space", "", || {
+            "The space after each delimiter was removed. Use --delimiter to keep it.".to_owned()
+        });
+    }
     dialect.quoting = options.quoting.unwrap_or(Quoting::Double);
     let is_rectangular = lines
         .iter()

@@ -62,7 +62,7 @@ fn every_dialect_of_a_table_gives_the_same_values() {
 fn a_detected_convention_is_applied_and_reported() {
     for (text, expected, warning) in [
         (
-            "ID\tVALUE\na\t\"x\nb\t7\" y\n",
+            "ID\tvalue\na\t\"x\nb\t7\" y\n",
             json!({"a": "\"x", "b": "7\" y"}),
             "ordinary text",
         ),
@@ -93,8 +93,8 @@ fn a_detected_convention_is_applied_and_reported() {
             "`n/a` in line 3",
         ),
         (
-            "land,2024\nfj,7\n",
-            json!({"fj": {"land": "fj", "2024": 7}}),
+            "country,2024\nfj,7\n",
+            json!({"fj": {"country": "fj", "2024": 7}}),
             "--columns",
         ),
     ] {
@@ -129,6 +129,11 @@ fn ambiguous_input_is_rejected_with_its_cause() {
         ),
         ("1,Ann\n2,Bob\n", "", "line 1 looks like data"),
         ("u9,Ann\nu10,Bob\n", "", "line 1 looks like data"),
+        ("ann,Bern\nbob,Chur\n", "", "--header-line 1"),
+        ("ann,user\nbob,admin\n", "", "--header-line 1"),
+        ("ann,n/a\nbob,7\n", "", "--header-line 1"),
+        ("id,Indonesia\nfj,Fiji\n", "", "--header-line 1"),
+        ("1,Boise,ID\n2,Reno,NV\n", "", "line 1 looks like data"),
         ("Stock,,\nid,n,m\na,1,2\n", "", "line 2 like the header"),
         ("ID,Id\n1,2\n", "--key id", "available fields: ID, Id"),
         (item, "", "does not name its key"),
@@ -176,5 +181,20 @@ fn firebase_ids_become_keys() {
         for text in [file.to_string(), format!("{file:#}")] {
             assert_eq!(read(&text, options).unwrap().0, *expected, "{options}");
         }
+    }
+}
+
+#[test]
+fn a_header_is_recognized_by_its_names_or_types() {
+    for (text, options) in [
+        ("id,name\nfj,Fiji\n", ""),
+        ("First Name,Town\nfj,Suva\n", ""),
+        ("country,2024-01,2024-02\nfj,1,2\n", ""),
+        ("Land;Fläche\nfj;18274\n", ""),
+        ("Land;Ort\nfj;Suva\n", "--key land"),
+        ("Land;Ort\nfj;Suva\n", "--header-line 1"),
+        ("Code,Value\nfj,Suva\n", ""),
+    ] {
+        assert!(read(text, options).unwrap().0["fj"].is_object(), "{text}");
     }
 }

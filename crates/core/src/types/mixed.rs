@@ -49,7 +49,7 @@ pub(super) enum Change {
     /// By HTTP, an import or a restore.
     Whole(whole::Whole),
     /// A further part of a large key.
-    Append(whole::Whole),
+    Append(append::Append),
     /// What a draft has come to. It is made in apply, has no text, and is expanded once.
     Drafted(Mutex<(Vec<SlotWrite>, Removals)>),
 }
@@ -69,7 +69,7 @@ impl Rules for Mixed {
     fn parse(action: &Action) -> Result<Change, Rejection> {
         match action {
             Action::Put(value) => whole::Whole::parse(&value.data).map(Change::Whole),
-            Action::Patch(text) if let Some(more) = append::parse(text) => Ok(Change::Append(more)),
+            Action::Patch(text) if let Some(more) = append::parse(text) => more.map(Change::Append),
             _ => Err(Rejection::TypeMismatch(
                 "a Mixed key can only be changed with Redis commands or replaced with PUT".into(),
             )),

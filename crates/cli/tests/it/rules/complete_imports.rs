@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use crate::support::played::{Store, manifest};
+use crate::support::played::{Store, column, manifest};
 
 #[tokio::test]
 async fn an_import_skips_only_records_that_are_still_stored() {
@@ -58,9 +58,10 @@ async fn keys_beyond_the_limits_of_one_write_are_imported_in_parts() {
     let store = Store::start(&manifest(&[
         ("sets", "type: Set"),
         ("maps", "type: Map"),
+        ("cache", "type: Mixed"),
         (
             "documents",
-            "type: Document, fields: [{path: /z/owner, required: true}]",
+            "type: Document, fields: [{path: /a}, {path: /b}, {path: /z/owner, required: true}]",
         ),
     ]))
     .await;
@@ -72,6 +73,11 @@ async fn keys_beyond_the_limits_of_one_write_are_imported_in_parts() {
         (
             "maps",
             json!({"key": "k", "value": map, "fieldTypes": {"n": "Counter", "s": "Set"}}),
+        ),
+        // As JSON, the first element alone exceeds a request.
+        (
+            "cache",
+            json!({"key": "k", "value": {"list": ["\0".repeat(3 << 20), "b", "a"]}}),
         ),
         ("documents", json!({"key": "k", "value": document})),
     ] {
@@ -112,8 +118,8 @@ async fn a_patch_appends_to_a_mixed_key_of_the_same_kind() {
             json!({"a": "1", "b": "2"}),
         ),
     ] {
-        let operations = [first, second].map(
-            |part| json!({"collection": "cache", "key": kind, "patch": {"append": {kind: part}}}),
+        let operations = [(1, first), (2, second)].map(
+            |(number, part)| json!({"collection": "cache", "key": kind, "patch": {"append": {kind: part}, "part": number}}),
         );
         store
             .ok(&format!(
@@ -131,4 +137,38 @@ async fn a_patch_appends_to_a_mixed_key_of_the_same_kind() {
         .ask(r#"eu PATCH cache/keys/list {"append":{"set":["a"]}}"#)
         .await;
     assert_eq!(rejected.body["reason"], "TypeMismatch");
+    // The retry reaches a region in which the list has another end.
+    let script = r#"
+        eu PATCH cache/keys/list {"append": {"list": ["x"]}} => 400 part
+        cut us
+        eu PATCH cache/keys/list {"append": {"list": ["x"]}, "part": 3}
+        eu,idempotency-key=a PATCH cache/keys/list {"append": {"list": ["y"]}, "part": 4}
+        us,idempotency-key=a PATCH cache/keys/list {"append": {"list": ["y"]}, "part": 4}
+        heal
+        ap GET cache/keys/list => 200 ["c","b","a","x","y"]
+    "#;
+    store.play(script).await;
+}
+
+#[tokio::test]
+async fn an_open_conflict_survives_export_and_import() {
+    let spec = "type: Register, conflicts: {policy: KeepSiblings}";
+    let store = Store::start(&manifest(&[("carts", spec), ("copy", spec)])).await;
+    let script = r#"
+        cut us
+        eu PUT carts/keys/k "tea"
+        us PUT carts/keys/k "rum"
+        heal
+        atoll export carts FILE
+        atoll import copy FILE
+        atoll import copy FILE
+    "#;
+    let path = store.dev.directory.path().join("carts.ndjson");
+    store
+        .play(&script.replace("FILE", path.to_str().unwrap()))
+        .await;
+    let line: Value = serde_json::from_str(&store.atoll("export copy")).unwrap();
+    let mut values = column(line["siblings"].as_array().unwrap(), "value");
+    values.sort_unstable();
+    assert_eq!(values, ["rum", "tea"]);
 }

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use bytes::Bytes;
+use serde_json::Value as Json;
 
 use super::Outcome;
 use crate::Key;
@@ -52,6 +53,24 @@ pub fn bytes(text: &str) -> Bytes {
         }
     }
     bytes.into()
+}
+
+/// Changes the encoding of every string and member name. `None` if `recode` fails for one.
+pub fn convert(json: Json, recode: &dyn Fn(&str) -> Option<String>) -> Option<Json> {
+    match json {
+        Json::String(text) => recode(&text).map(Json::String),
+        Json::Array(all) => all
+            .into_iter()
+            .map(|one| convert(one, recode))
+            .collect::<Option<_>>()
+            .map(Json::Array),
+        Json::Object(all) => all
+            .into_iter()
+            .map(|(name, one)| recode(&name).zip(convert(one, recode)))
+            .collect::<Option<_>>()
+            .map(Json::Object),
+        other => Some(other),
+    }
 }
 
 /// The beginning of a client's word, for a message.

@@ -7,6 +7,8 @@ use crate::Level;
 /// A new list has at least so much room at either end.
 const MARGIN: u64 = 1 << 62;
 const STEP: u64 = 1 << 16;
+/// Of a list that is written in parts.
+pub(super) const PARTS_MAX: u64 = 1_000_000;
 /// Not zero, so there is room between a position and any that begins with it.
 const LAST_BYTE: u8 = 0x80;
 const BYTES_MAX: usize = 512;
@@ -53,6 +55,15 @@ pub(super) fn all(drawn: u64) -> impl Iterator<Item = Bytes> {
     std::iter::successors(between(None, None, drawn, Level::MIXED), move |last| {
         between(Some(last), None, drawn, Level::MIXED)
     })
+}
+
+/// Those of a numbered part. They follow [`all`] and lower parts, each of which has space for 2^24 elements.
+pub(super) fn of_part(part: u64, drawn: u64) -> impl Iterator<Item = Bytes> {
+    let start = (3 * MARGIN + MARGIN / 2 + part * (STEP << 24)).to_be_bytes();
+    std::iter::successors(
+        between(Some(&start[..]), None, drawn, Level::MIXED),
+        move |last| between(Some(last), None, drawn, Level::MIXED),
+    )
 }
 
 /// All that begins so lies between the two.

@@ -13,7 +13,7 @@ use crate::intent::{Refusal, Rejection};
 use crate::state::ReadState;
 use crate::types::bulk::BulkDrop;
 use crate::writer::{Keyed, Writes};
-use crate::{Level, Path, Slot, SlotWrite, Value};
+use crate::{Key, Level, Path, Slot, SlotWrite, Value};
 
 pub(in crate::types) struct Whole {
     pub(super) kind: Kind,
@@ -129,11 +129,7 @@ pub(super) fn scalar(json: &Json) -> Option<Bytes> {
 
 /// Removes all that is there, and puts `whole` in its place.
 pub(super) fn replace<S: ReadState>(keyed: &Keyed<'_, S>, whole: Option<&Whole>) -> Writes<S> {
-    let key = &keyed.root.key;
-    if names::key(&names::bytes(key.as_str())).as_ref() != Ok(key) {
-        let problem = "in a Mixed key, U+F77F to U+F7FF are reserved for encoding bytes that are not valid UTF-8";
-        return Err(Rejection::InvalidValue(problem.into()).into());
-    }
+    check_key(&keyed.root.key)?;
     let mut edits = BTreeMap::new();
     if let Some(Whole {
         kind,
@@ -215,4 +211,12 @@ pub(super) fn position_seed<S: ReadState>(keyed: &Keyed<'_, S>) -> u64 {
     };
     let drawn = drawn.map(u64::to_be_bytes);
     index::hash(drawn.as_flattened())
+}
+
+pub(super) fn check_key(key: &Key) -> Result<(), Rejection> {
+    if names::key(&names::bytes(key.as_str())).as_ref() != Ok(key) {
+        let problem = "in a Mixed key, U+F77F to U+F7FF are reserved for encoding bytes that are not valid UTF-8";
+        return Err(Rejection::InvalidValue(problem.into()));
+    }
+    Ok(())
 }
