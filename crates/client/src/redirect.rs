@@ -62,3 +62,26 @@ pub(crate) fn next(
 pub(crate) fn is_same_server(one: &Url, other: &Url) -> bool {
     one.origin() == other.origin()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_redirect_must_keep_the_selector() {
+        let asked = Url::parse("http://127.0.0.1:1/k?if=%7B%7D").expect("a URL");
+        let request = Request::new(http::Method::PUT, asked.clone());
+        for (location, is_followed) in [("/moved?if={}", true), ("/moved", false)] {
+            let mut headers = HeaderMap::new();
+            headers.insert(header::LOCATION, http::HeaderValue::from_static(location));
+            let target = next(
+                &request,
+                &asked,
+                StatusCode::TEMPORARY_REDIRECT,
+                &headers,
+                &Dialer::default(),
+            );
+            assert_eq!(target.is_ok(), is_followed);
+        }
+    }
+}

@@ -1,10 +1,13 @@
 //! A successful import leaves every record in the collection, whatever its size and whatever happened since an earlier attempt.
 
 use std::fs;
+use std::io::Write as _;
+use std::process::Stdio;
 
 use serde_json::{Value, json};
 
 use crate::support::played::{Store, column, manifest};
+use crate::support::{dev, until};
 
 #[tokio::test]
 async fn an_import_skips_only_records_that_are_still_stored() {
@@ -171,4 +174,33 @@ async fn an_open_conflict_survives_export_and_import() {
     let mut values = column(line["siblings"].as_array().unwrap(), "value");
     values.sort_unstable();
     assert_eq!(values, ["rum", "tea"]);
+}
+
+#[tokio::test]
+async fn a_drop_during_an_import_fails_the_import() {
+    let store = Store::start(&manifest(&[("stock", "type: Register")])).await;
+    let mut import = dev::atoll(store.dev.directory.path())
+        .args(["import", "stock", "--batch", "1", "--parallel", "1"])
+        .stdin(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let lines = "{\"key\":\"a\",\"value\":1}\n".repeat(4);
+    import
+        .stdin
+        .as_mut()
+        .unwrap()
+        .write_all(lines.as_bytes())
+        .unwrap();
+    until("the import has started", async || {
+        (store.ask("eu GET stock/keys/a").await.status == 200).then_some(())
+    })
+    .await;
+    store.atoll("drop stock --keep-declared --yes");
+    let output = import.wait_with_output().unwrap();
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert!(
+        !output.status.success() && error.contains("was dropped"),
+        "{error}"
+    );
 }
