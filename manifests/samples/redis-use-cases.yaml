@@ -8,6 +8,9 @@ spec:
   redis:
     databases: [cache, jobs, critical-jobs]
     prefixes: { "lock:": locks }
+  template:
+    # Celery and RQ workers retry LOADING, but exit on the default, TRYAGAIN.
+    env: [{ name: ATOLL_REDIS_RETRY_ERROR, value: LOADING }]
 ---
 # Database 0: caches, sessions, counters and leaderboards. Every region writes locally.
 apiVersion: atoll.dev/v1alpha1

@@ -37,6 +37,21 @@ pub struct Surroundings {
     pub logs: Outlet,
     /// Reads its configuration again, for a region that waits for a person before it begins.
     pub reread: Option<Arc<dyn Fn() -> Option<NodeConfig> + Send + Sync>>,
+    /// Overrides for [`Surroundings::variable`], for nodes that share a process.
+    pub variables: Vec<(String, String)>,
+}
+
+impl Surroundings {
+    /// The value of an environment variable, which is empty if unset.
+    pub fn variable(&self, name: &str) -> String {
+        match self.variables.iter().rfind(|(one, _)| one == name) {
+            Some((_, value)) => value.clone(),
+            None => std::env::var_os(name)
+                .unwrap_or_default()
+                .to_string_lossy()
+                .into_owned(),
+        }
+    }
 }
 
 /// Where work that blocks is done, such as long reads, flushes and syncs.
@@ -80,6 +95,7 @@ impl Default for Surroundings {
     fn default() -> Self {
         Surroundings {
             reread: None,
+            variables: Vec::new(),
             network: Network::Tcp,
             listen: None,
             engine: None,

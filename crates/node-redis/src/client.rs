@@ -160,7 +160,9 @@ impl Client {
     /// An error as the reply that says it.
     pub(crate) fn or_error(&self, answer: Answer<Bytes>) -> Answer<Bytes> {
         match answer {
-            Err(Refused::Error(error)) => Ok(Reply::Error(error).encoded(self.protocol)),
+            Err(Refused::Error(error)) => {
+                Ok(self.redis.options.error_reply(error).encoded(self.protocol))
+            }
             other => other,
         }
     }

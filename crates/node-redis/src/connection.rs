@@ -56,7 +56,7 @@ impl Connection {
             group_bytes: 0,
         };
         if let Err(Refused::Error(last_words)) = connection.converse(ended).await {
-            connection.say(&Reply::Error(last_words));
+            connection.say(&redis.options.error_reply(last_words));
         }
         connection.subscriptions = None;
         connection.socket.close().await;

@@ -13,6 +13,7 @@
 //! | [`requeue`] | puts back what was [`popped`] for a client that cannot receive it |
 //! | [`notifications`] | keyspace notifications |
 //! | [`gossip`] | exchanges ephemeral messages with other nodes |
+//! | [`options`] | settings from environment variables |
 //! | [`refusals`] | every error in Redis' words |
 //! | [`telemetry`] | error codes for metrics and spans |
 
@@ -27,6 +28,7 @@ mod lines;
 mod lua;
 mod memory;
 mod notifications;
+mod options;
 mod parser;
 mod pipeline;
 mod popped;
@@ -59,7 +61,7 @@ use atoll_node_host::surroundings::Listener;
 
 use self::connection::Connection;
 pub use self::lua::PROGRAM;
-pub use self::notifications::setting::KeyspaceEvents;
+pub use self::options::Options;
 
 const HANDSHAKE_WITHIN: Duration = Duration::from_secs(10);
 /// How long commands under way may take once the node is about to stop.
@@ -84,6 +86,7 @@ pub struct Redis {
     scripts: scripts::Scripts,
     settings: about::Settings,
     notifications: notifications::setting::Setting,
+    options: Options,
     requeue: requeue::Requeue,
     statistics: statistics::Statistics,
     started: Instant,
@@ -95,7 +98,7 @@ impl Redis {
     pub fn new(
         data: &Data,
         config: &RedisConfig,
-        events: KeyspaceEvents,
+        options: Options,
         door: Door,
         stopping: CancellationToken,
     ) -> Arc<Redis> {
@@ -111,7 +114,8 @@ impl Redis {
             channels: channels::Channels::new(),
             scripts: scripts::Scripts::new(data.memory()),
             settings: about::Settings::default(),
-            notifications: notifications::setting::Setting::new(events),
+            notifications: notifications::setting::Setting::new(options.events),
+            options,
             requeue: requeue::Requeue::default(),
             statistics: statistics::Statistics::new(),
             started: Instant::now(),

@@ -110,16 +110,12 @@ impl From<DataError> for Refused {
             Reason::Unauthorized => "NOAUTH Authentication required.",
             Reason::Forbidden => "NOPERM",
             Reason::WrongState => "READONLY",
-            // Clients of a standalone server retry `LOADING`. Many know `TRYAGAIN` only from Redis Cluster.
-            Reason::Overloaded
-            | Reason::HomeAway
-            | Reason::NotInForce
-            | Reason::NoLeader
+            Reason::NoLeader
             | Reason::Joining
             | Reason::Draining
             | Reason::RolledBack
             | Reason::IndexBuilding => "LOADING",
-            // After `LOADING`, a client would reconnect silently, and lose its session.
+            Reason::Overloaded | Reason::HomeAway | Reason::NotInForce => "TRYAGAIN",
             Reason::SessionNotReached => return SESSION_LAGS.into(),
             Reason::SeveralHomes => "CROSSSLOT",
             Reason::DiskFull => "OOM",

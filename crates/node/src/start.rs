@@ -34,7 +34,7 @@ use atoll_node_http::{self as http, Bounds};
 use atoll_node_raft::Group;
 use atoll_node_raft::published::Published;
 use atoll_node_raft::{self as raft, levels::NodeLevels, network::Network};
-use atoll_node_redis::{KeyspaceEvents, Redis};
+use atoll_node_redis::{Options as RedisOptions, Redis};
 use atoll_node_region::node::LocalRegion;
 use atoll_node_region::raft_node::RaftNode;
 use atoll_node_region::recovery;
@@ -261,7 +261,8 @@ impl Node {
         if let Some(redis) = &config.redis {
             let listener = listen(&surroundings, redis.listen).await?;
             redis_address = listener.address(redis.listen).ok();
-            for_redis = Some((listener, keyspace_events()?));
+            let options = RedisOptions::from_variables(|name| surroundings.variable(name));
+            for_redis = Some((listener, options.map_err(StartError::Config)?));
         }
         let region = RegionName::from(config.region_name().map_err(StartError::Config)?);
         let to_region = tls::dialer(tls.as_ref(), &surroundings.network, &region);
@@ -402,14 +403,6 @@ async fn listen(surroundings: &Surroundings, address: SocketAddr) -> Result<List
     bound.map_err(|source| StartError::Listen { address, source })
 }
 
-/// The initial value of Redis' `notify-keyspace-events`.
-fn keyspace_events() -> Result<KeyspaceEvents, StartError> {
-    const VARIABLE: &str = "ATOLL_REDIS_KEYSPACE_EVENTS";
-    let value = std::env::var_os(VARIABLE).unwrap_or_default();
-    let events = value.to_string_lossy().parse::<KeyspaceEvents>();
-    events.map_err(|why| StartError::Config(format!("{VARIABLE}: {why}")))
-}
-
 /// What the listeners demand.
 struct Doors {
     clients: Door,
@@ -445,7 +438,7 @@ fn serve(
     doors: Doors,
     listener: Listener,
     for_nodes: Option<Listener>,
-    for_redis: Option<(Listener, KeyspaceEvents)>,
+    for_redis: Option<(Listener, RedisOptions)>,
 ) -> tokio::task::JoinHandle<()> {
     let protocols = Protocols::new(&node.0, data, Bounds::of(node.config()));
     let serve = |entrance| {
@@ -457,11 +450,11 @@ fn serve(
     };
     let redis = for_redis
         .zip(node.config().redis.as_ref())
-        .map(|((listener, events), config)| {
+        .map(|((listener, options), config)| {
             let redis = Redis::new(
                 protocols.http.data(),
                 config,
-                events,
+                options,
                 doors.clients.clone(),
                 node.0.host().closing.clone(),
             );

@@ -68,7 +68,7 @@ test("only the connection that has seen newer data waits for a lagging region", 
   assert.equal(await read, "paid");
 });
 
-test("during a partition, WAIT counts no region, and a pop gets an error that clients retry", async (t) => {
+test("during a partition, WAIT counts no region, and a pop gets the configured error", async (t) => {
   const { store, eu, us } = await regions(t, { failoverAfter: "2s" });
   assert.deepEqual(await eu.pipeline(["set a 1", "wait 1 0"]), ["+OK", 1]);
   await store.kill("us");
@@ -76,8 +76,13 @@ test("during a partition, WAIT counts no region, and a pop gets an error that cl
   assert.equal(await (await store.client("eu"))("wait 1 1"), 0);
   assert.equal(await us.next(), CLOSED);
   await store.kill("eu");
-  store.start("us");
-  await until("the home region is reported", async () => /^-LOADING home region eu/.test(await (await store.client("us"))("brpop jobs 1")));
+  t.after(() => delete process.env.ATOLL_REDIS_RETRY_ERROR);
+  for (const [setting, code] of [["", "TRYAGAIN"], ["LOADING", "LOADING"]]) {
+    process.env.ATOLL_REDIS_RETRY_ERROR = setting;
+    store.start("us");
+    await until("the home region is reported", async () => (await (await store.client("us"))("brpop jobs 1")).startsWith(`-${code} home region eu`));
+    await store.kill("us");
+  }
 });
 
 test("advice names only the lists from which several regions pop", async (t) => {

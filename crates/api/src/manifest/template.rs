@@ -1,6 +1,6 @@
 //! What a region's nodes look like: the store's template, and a region's differences.
 //!
-//! Without Kubernetes only `storage` and `rocksdb` mean something; the rest is carried along unread.
+//! Without Kubernetes only `storage`, `rocksdb` and the Redis variables in `env` mean something; the rest is carried along unread.
 
 use std::collections::BTreeMap;
 use std::num::{NonZeroU8, NonZeroU16};

@@ -265,7 +265,21 @@ async fn start(
         ..config
     };
     let failed = |why: String| Failure::new(why).during(format!("node {name}"));
+    let env = manifest
+        .region(region.as_str())
+        .and_then(|one| one.template.env.as_ref()?.as_array());
+    let variables = env
+        .into_iter()
+        .flatten()
+        .filter_map(|one| {
+            Some((
+                one["name"].as_str()?.to_owned(),
+                one["value"].as_str()?.to_owned(),
+            ))
+        })
+        .collect();
     let surroundings = Surroundings {
+        variables,
         network,
         ..Surroundings::default()
     };

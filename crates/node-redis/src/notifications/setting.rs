@@ -25,7 +25,7 @@ const REPEAT_TICKS: u32 = 3;
 
 /// A value of Redis' setting `notify-keyspace-events`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct KeyspaceEvents(u32);
+pub(crate) struct KeyspaceEvents(u32);
 
 /// The value, and the ticks since it was last announced.
 pub(crate) struct Setting(Mutex<(ValuePb, u32)>);

@@ -91,6 +91,7 @@ impl Machine {
         };
         let surroundings = Surroundings {
             reread: None,
+            variables: Vec::new(),
             has_spare_worker: false,
             network: Network::Other(card.clone()),
             listen: Some(card),
