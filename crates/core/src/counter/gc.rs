@@ -26,6 +26,13 @@ pub fn operation(
         // A member could be adding right now, so no other region may act for it.
         let collector = match members.present().any(|one| one.replica == sum.replica) {
             true => Some(sum.replica),
+            // Even an undeclared region may rejoin, with additions and resets that continue the totals of any removed member.
+            false
+                if members.is_removed(sum.replica)
+                    && members.removed_for_now().next().is_some() =>
+            {
+                None
+            }
             false => sweep::responsible(sum.replica, members),
         };
         if collector == Some(me) {

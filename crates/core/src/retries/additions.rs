@@ -7,7 +7,7 @@ use super::{Retraction, Twin, TwinState, shares_key, writes_to};
 use crate::counter::{Contribution, Counter, Discount, Floor, Position};
 use crate::entry::{Entry, SlotWrite};
 use crate::hlc::Timestamp;
-use crate::ids::{CollectionName, Dot, Key, ReplicaId};
+use crate::ids::{CollectionName, Dot, Key};
 use crate::level::Level;
 use crate::rights;
 use crate::state::{ReadState, SlotName};
@@ -95,7 +95,8 @@ pub(super) fn retractions<S: TwinState>(
     only: Option<Dot>,
 ) -> Result<Vec<SlotWrite>, S::Error> {
     let mut writes = Vec::new();
-    if counter.contributions.iter().all(|sum| sum.floor.index == 0) {
+    if counter.discounts.is_empty() && counter.contributions.iter().all(|sum| sum.floor.index == 0)
+    {
         return Ok(writes);
     }
     for sum in counter
@@ -157,7 +158,7 @@ fn reset_through_twins<S: TwinState>(
         Ok(like)
     };
     for twin in twins {
-        let floor = floor_of(counter, twin.dot.replica);
+        let floor = floor_of(counter, twin.dot, dot);
         if twin.dot.seq <= floor.seq
             && added_by(twin, dot)?
                 .last()
@@ -221,12 +222,28 @@ fn floor_after(counter: &Counter, sum: &Contribution, reset: &[Discount]) -> Opt
     })
 }
 
-fn floor_of(counter: &Counter, origin: ReplicaId) -> Position {
+/// How far the sum of `twin` was reset. If `copy` was discounted in favour of a sum that is missing, that sum was reset and collected.
+fn floor_of(counter: &Counter, twin: Dot, copy: Dot) -> Position {
     let sum = counter
         .contributions
         .iter()
-        .find(|sum| sum.replica == origin);
-    sum.map(|sum| sum.floor).unwrap_or_default()
+        .find(|sum| sum.replica == twin.replica);
+    let is_discounted = || {
+        counter
+            .discounts
+            .iter()
+            .any(|one| Dot::new(one.replica, one.position.seq) == copy)
+    };
+    match sum {
+        Some(sum) if sum.floor.index > 0 || (sum.floor.seq > twin.seq && is_discounted()) => {
+            sum.floor
+        }
+        None if is_discounted() => Position {
+            seq: twin.seq,
+            index: u32::MAX,
+        },
+        Some(_) | None => Position::default(),
+    }
 }
 
 /// The additions of an entry, except void ones.

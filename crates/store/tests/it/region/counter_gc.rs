@@ -9,6 +9,7 @@ use atoll_store::{Command, Request, listing};
 use super::commands::{at, intent, ops, request};
 use super::engines::{Kind, count};
 use super::recovery::{ALL, come_back, read};
+use super::redis_clients::Pair;
 use super::regions::Regions;
 use super::shown::shown;
 
@@ -100,6 +101,83 @@ fn a_region_that_collected_in_isolation_rejoins_with_the_right_value() {
 
 #[test]
 fn an_evicted_regions_copy_of_a_deleted_increment_does_not_return() {
+    let mut regions = with_deleted_twin();
+    come_back(&mut regions);
+    assert_eq!(read(&regions, COUNTER), None);
+}
+
+#[test]
+fn a_copy_of_a_collected_increment_does_not_return() {
+    let mut regions = with_deleted_twin();
+    undeclare(&mut regions);
+    assert_eq!(slots(&regions, 0), 1, "only the other key is left");
+    rejoin(&mut regions);
+    assert_eq!(read(&regions, COUNTER), None);
+}
+
+#[test]
+fn a_removed_regions_sum_stays_until_the_region_rejoins() {
+    let mut regions = regions_at(2, Level::COUNTER_GC);
+    add(&mut regions, 1, 100);
+    regions.settle();
+    delete(&mut regions, 0);
+    add(&mut regions, 1, 3);
+    undeclare(&mut regions);
+    assert_eq!(slots(&regions, 0), 2);
+    rejoin(&mut regions);
+    assert_eq!(read(&regions, COUNTER).as_deref(), Some("3"));
+    delete(&mut regions, 0);
+    regions.rest(&[0, 1]);
+    assert_eq!(slots(&regions, 0), 1, "only the other key is left");
+}
+
+#[test]
+fn expired_counters_leave_nothing_even_if_removed_in_parts() {
+    for threshold in [2, 1024] {
+        for (key, write) in [
+            ("k", "incrbyfloat k 0.#5"),
+            ("k", "hincrby k # 1"),
+            ("c:k", "incrby c:k #"),
+            ("m:k", "hincrby m:k # 1"),
+        ] {
+            let mut pair = Pair::new(None);
+            pair.0.seats[0].set_bulk_deletes_min(threshold);
+            for n in 1..20_usize {
+                pair.run(n % 2, 10, &write.replace('#', &n.to_string()));
+            }
+            pair.0.settle();
+            pair.run(0, 20, &format!("pexpire {key} 50"));
+            pair.0.rest(&[0, 1]);
+            assert!((0..100).any(|_| !super::large::expire(&mut pair.0, 0, 200)));
+            pair.0.rest(&[0, 1]);
+            assert_eq!([0, 1].map(|place| slots(&pair.0, place)), [0, 0], "{write}");
+        }
+    }
+}
+
+/// Region 0 removes region 1, stops expecting it, and collects what it can.
+fn undeclare(regions: &mut Regions) {
+    regions.set_state(0, 1, MemberState::Retired);
+    regions.rest(&[0]);
+    regions.upkeep(0, &atoll_store::Upkeep::StopAwaiting { retired: 1 });
+    regions.change(0, 2, ("c", "other"), ops(r#"{"increment":1}"#));
+    regions.rest(&[0]);
+}
+
+fn rejoin(regions: &mut Regions) {
+    regions.anew(1);
+    regions.copy(0, 1, ALL, ALL);
+    regions.return_entries(1);
+    regions.set_state(1, 1, MemberState::Active);
+    regions.settle();
+    assert_eq!(
+        shown(&**regions.seats[0].engine()),
+        shown(&**regions.seats[1].engine())
+    );
+}
+
+/// Both regions have accepted one increment, and region 0 has deleted its copy.
+fn with_deleted_twin() -> Regions {
     let mut regions = regions_at(2, Level::COUNTER_GC);
     for place in 0..2 {
         let copy = Request {
@@ -115,8 +193,7 @@ fn an_evicted_regions_copy_of_a_deleted_increment_does_not_return() {
         );
     }
     delete(&mut regions, 0);
-    come_back(&mut regions);
-    assert_eq!(read(&regions, COUNTER), None);
+    regions
 }
 
 #[test]

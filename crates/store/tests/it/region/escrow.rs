@@ -10,6 +10,7 @@ use super::commands::{at, configure, intent, ops, request, spec};
 use super::engines::identity;
 use super::recovery::read;
 use super::regions::Regions;
+use super::shown::shown;
 
 const KEY: (&str, &str) = ("stock", "tea");
 
@@ -97,6 +98,31 @@ fn a_region_keeps_new_stock_while_another_is_unreachable() {
         ));
         assert_eq!(accepts(&mut regions, 1, 20, add(-9)), keeps_stock);
     }
+}
+
+#[test]
+fn collecting_expired_stock_leaves_no_shares() {
+    let mut regions = three_regions(false);
+    let expiring = Intent {
+        expiry: Some(Expiry::After(100)),
+        ..add(9).intents.remove(0)
+    };
+    regions.write(0, 10, &[expiring]).unwrap();
+    declare(&mut regions, true);
+    assert!(accepts(&mut regions, 0, 20, add(30)));
+    regions.rest(&[0, 1, 2]);
+    super::large::expire(&mut regions, 0, 200);
+    regions.rest(&[0, 1, 2]);
+    assert!(shown(&**regions.seats[1].engine()).slots.is_empty());
+
+    assert!(accepts(&mut regions, 0, 300, add(6)));
+    regions.settle();
+    for place in 0..3 {
+        assert!(!accepts(&mut regions, place, 310, add(-3)));
+        assert!(accepts(&mut regions, place, 310, add(-2)));
+    }
+    regions.rest(&[0, 1, 2]);
+    assert_eq!(read(&regions, KEY).unwrap(), "0");
 }
 
 fn three_regions(has_minimum: bool) -> Regions {

@@ -1,6 +1,7 @@
 //! Concurrent restores of a counter do not add up.
 
 use atoll_core::idempotency::Derived;
+use atoll_core::intent::Action;
 use atoll_core::retries::Generation;
 use atoll_store::{Command, Outcome, Request};
 
@@ -8,6 +9,7 @@ use super::super::commands::{at, ops, request};
 use super::super::engines::everything;
 use super::super::recovery::come_back;
 use super::super::regions::Regions;
+use super::super::shown::shown;
 use super::{converge, forget, histories, on, read, store};
 
 fn restore(regions: &mut Regions, place: usize, collection: &str, value: usize) {
@@ -101,4 +103,19 @@ fn expired_restores_leave_one_record_that_does_not_grow() {
         left[0].2.len()
     });
     assert_eq!(sizes, [sizes[0]; 3]);
+}
+
+#[test]
+fn concurrent_restores_count_once_while_the_counter_is_collected() {
+    let mut regions = store(2);
+    restore(&mut regions, 0, "c", 500);
+    regions.write(0, 10, &on("c", Action::Delete));
+    converge(&mut regions);
+    regions.tell_stable(0);
+    regions.truncate(0);
+    assert!(shown(&**regions.seats[0].engine()).slots.is_empty());
+    restore(&mut regions, 0, "c", 70);
+    restore(&mut regions, 1, "c", 100);
+    converge(&mut regions);
+    assert_eq!(read(&regions, 0, "c"), "100");
 }
