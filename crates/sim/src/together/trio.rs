@@ -75,9 +75,14 @@ impl Seat {
             replica,
         };
         Region::form(&*engine, &identity)?;
-        let region = Region::open(engine)?;
+        let mut region =
+            Region::open(engine)?.ok_or_else(|| Violation::broken("a region is not formed"))?;
+        // One region deletes even small keys in bulk and expires them in parts, so that both forms meet every fault.
+        if place == 1 {
+            region.set_bulk_deletes_min(2);
+        }
         Ok(Seat {
-            region: region.ok_or_else(|| Violation::broken("a region is not formed"))?,
+            region,
             notices: Vec::new(),
             has_copied: false,
             commands: Vec::new(),

@@ -343,3 +343,16 @@ fn a_redis_write_stops_once_its_values_cannot_fit_into_an_entry() {
     let written = regions.seats[0].write(1, &redis(&format!("{bitmaps};del 0 1 2 3 4 5 6")));
     assert!(matches!(written, Err(Rejection::TooLarge(_))));
 }
+
+#[test]
+fn a_backlog_of_counted_deletes_stores_the_same_bytes_with_little_memory() {
+    let mut regions = two_regions(Level::DELETED_FIELDS);
+    for key in ["a", "b", "c", "d"] {
+        regions.write(0, 1, &[document(key, 600, 0)]);
+        regions.write(0, 2, &[intent("d", key, Action::Delete)]);
+    }
+    regions.settle();
+    let last = atoll_core::wire::decode_entry(regions.written.last().unwrap()).unwrap();
+    assert!(last.operations[0].merging.counts_deletes);
+    check_replay(&regions, Kind::Memory, 64 << 10);
+}
