@@ -15,6 +15,7 @@ use crate::level::Level;
 use crate::lifetime::{self, Life};
 use crate::path::Path;
 use crate::provenance::Provenance;
+use crate::retries::Retracted;
 use crate::slot::{ConflictMark, Slot, Superseded, Version};
 use crate::state::{BULK_INSERTS_MIN, SlotName, WriteState};
 use crate::version_vector::VersionVector;
@@ -178,13 +179,14 @@ impl EntryWrite<'_> {
             ..
         } = write
         {
+            let note = self.operation.merging.ledger_note;
             let provenance = Provenance {
                 level: self.entry.version_level(),
-                written: self.entry.written,
+                written: note.or(self.entry.written),
                 lineage: self.operation.lineage.clone(),
                 births: births.clone(),
                 keeps: keeps.clone(),
-                retracted: None,
+                retracted: note.and(Some(Retracted::Removed)),
                 life: None,
                 is_derived: self.operation.merging.is_derived,
                 deletes: 0,
@@ -336,7 +338,7 @@ impl EntryWrite<'_> {
     ) -> Result<(), S::Error> {
         let mut slot = state.slot(at)?;
         slot.siblings
-            .retain(|v| !self.has_seen(v.dot) || lifetime::spares(&version, v));
+            .retain(|v| !self.has_seen(v.dot) || lifetime::spares(self.operation, &version, v));
         slot.insert(version);
         state.put_slot(at, slot);
         Ok(())

@@ -109,6 +109,11 @@ pub struct Merging {
     pub is_derived: bool,
     /// Its deletes are [counted](crate::deleted_fields) in the fields that they hide.
     pub counts_deletes: bool,
+    /// Its root mark spares the [outlived](crate::lifetime) marks, which expire up to this time.
+    pub spares_until_ms: Option<u64>,
+    /// Its version is a [ledger note](crate::types::mixed::hidden_increments) with this written time, which makes the note lose.
+    /// The entry keeps its own time, because point-in-time restores depend on that.
+    pub ledger_note: Option<Timestamp>,
 }
 
 /// A change of one slot.
@@ -255,7 +260,10 @@ impl Entry {
     /// Whether a client wrote it, and not the store itself.
     #[must_use]
     pub fn changes_data(&self) -> bool {
-        let operation = self.operations.first().filter(|o| !o.is_counter_gc());
+        let operation = self
+            .operations
+            .first()
+            .filter(|o| !o.is_counter_gc() && o.merging.ledger_note.is_none());
         let first = operation.and_then(|o| o.writes.first());
         first.is_some_and(|write| {
             !matches!(write, SlotWrite::Sweep { .. } | SlotWrite::Retract { .. })

@@ -69,9 +69,8 @@ pub fn expand<S: ReadState>(
     field::free_guarded(&keyed, &mut writes)?;
     let expires = expiry::decide(&keyed, intent, &mut writes)?;
     let merging = Merging {
-        lifetime: lifetime::decide(&keyed, intent, &mut writes)?,
         is_derived: intent.is_derived,
-        counts_deletes: false,
+        ..lifetime::decide(&keyed, intent, &mut writes)?
     };
     // What was put there in several writes can be taken away in one.
     if writes

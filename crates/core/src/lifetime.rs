@@ -4,11 +4,13 @@
 //! key exists only because of a write that was made after that expiry.
 //!
 //! Invariant: readers hide exactly what [`Outlived::removal`] removes. Hiding stores nothing, so a renewal that arrives late
-//! restores the data. As with a whole key, only a client's write or garbage collection makes the expiry final.
+//! restores the data. Only garbage collection, or a write that cannot spare the data, makes the expiry final.
+
+mod sparing;
 
 use crate::content::Content;
 use crate::counter::Floor;
-use crate::entry::{Operation, SlotWrite};
+use crate::entry::{Merging, Operation, SlotWrite};
 use crate::expiry::Expires;
 use crate::ids::Dot;
 use crate::intent::Intent;
@@ -217,25 +219,34 @@ impl Version {
         self.is_passive() && self.written().millis() < expires.at
     }
 
+    fn expires_by(&self, until_ms: Option<u64>) -> bool {
+        self.provenance
+            .expires
+            .zip(until_ms)
+            .is_some_and(|(at, until)| at <= until)
+    }
+
     fn is_passive(&self) -> bool {
         self.lifetime().is_some_and(|lifetime| lifetime.is_passive)
     }
 }
 
-/// Whether a new mark leaves an observed one in place. Otherwise a change of an element would weaken an earlier `PERSIST`.
-pub(crate) fn spares(new: &Version, old: &Version) -> bool {
-    new.is_passive() && !old.is_passive() && old.provenance.expires.is_none() && old.dot != new.dot
+/// Whether a new mark leaves an observed one in place. A change of an element must neither weaken an earlier `PERSIST`, nor reveal
+/// outlived data.
+pub(crate) fn spares(operation: &Operation, new: &Version, old: &Version) -> bool {
+    let persists = new.is_passive() && !old.is_passive() && old.provenance.expires.is_none();
+    old.dot != new.dot && (persists || old.expires_by(operation.merging.spares_until_ms))
 }
 
-/// The lifetime of the root mark among `writes`. Adds a passive mark to a Redis write that has none.
+/// How the root mark among `writes` merges. Adds a passive mark to a Redis write that has none.
 pub(crate) fn decide<S: ReadState>(
     keyed: &Keyed<'_, S>,
     intent: &Intent,
     writes: &mut Vec<SlotWrite>,
-) -> Result<Option<Lifetime>, Failure<S::Error>> {
+) -> Result<Merging, Failure<S::Error>> {
     let data_type = keyed.lens.spec.data_type;
     if keyed.entry.level < Level::LIFETIMES || !data_type.has_plain_keys() {
-        return Ok(None);
+        return Ok(Merging::default());
     }
     let is_cleared = writes
         .iter()
@@ -246,17 +257,18 @@ pub(crate) fn decide<S: ReadState>(
             || is_cleared
             || writes.iter().all(SlotWrite::deletes)
         {
-            return Ok(None);
+            return Ok(Merging::default());
         }
         writes.push(SlotWrite::Mark { path: Path::root() });
     }
     let (root, time) = (keyed.slot(&Path::root())?, keyed.entry.time.0);
     let now_ms = returning::written(keyed.entry).millis();
-    let ranges = root.siblings.iter().map(|mark| {
-        mark.lifetime()
-            .map_or((0, time), |one| (one.first, one.last))
-    });
-    let (first, last) = match ranges.reduce(|a, b| (a.0.min(b.0), a.1.max(b.1))) {
+    let spares_until_ms = root.outlived(now_ms).map(|part| part.expires.at);
+    let joined = root
+        .siblings
+        .iter()
+        .filter(|mark| !mark.expires_by(spares_until_ms));
+    let (first, last) = match joined_range(joined, time) {
         _ if is_cleared || root.expires().is_some_and(|expires| expires.at <= now_ms) => {
             (time, time)
         }
@@ -264,11 +276,25 @@ pub(crate) fn decide<S: ReadState>(
         None if is_passive || has_unmarked_data(keyed, &root)? => (0, time),
         None => (time, time),
     };
-    Ok(Some(Lifetime {
-        first,
-        last,
-        is_passive,
-    }))
+    Ok(Merging {
+        lifetime: Some(Lifetime {
+            first,
+            last,
+            is_passive,
+        }),
+        spares_until_ms,
+        ..Merging::default()
+    })
+}
+
+/// The first and last creation of these marks. A mark without a lifetime may be from any time up to `latest`.
+fn joined_range<'a>(marks: impl Iterator<Item = &'a Version>, latest: u64) -> Option<(u64, u64)> {
+    marks
+        .map(|mark| {
+            mark.lifetime()
+                .map_or((0, latest), |one| (one.first, one.last))
+        })
+        .reduce(|a, b| (a.0.min(b.0), a.1.max(b.1)))
 }
 
 fn has_unmarked_data<S: ReadState>(
@@ -305,8 +331,10 @@ fn shares_lifetime(new: &Version, old: &Version) -> bool {
         || match &old.content {
             // A merge function combines the changes of all versions.
             Content::Value(_) => matches!(old.provenance.keeps, Keeps::Changes(_)),
+            // A Document that replaced another has cleared that one's fields, so an update of the other needs the new fields.
             Content::Object | Content::Tombstone => {
                 births.is_empty()
+                    || old.provenance.belongs_to(&new.provenance.births)
                     || births
                         .iter()
                         .any(|birth| new.provenance.births.iter().any(|other| other == birth))

@@ -101,6 +101,8 @@ pub(crate) struct Taking {
     drops: bool,
     /// A retraction takes only this mark.
     only: Option<Dot>,
+    /// A root mark leaves the outlived marks, which expire up to this time.
+    spares_until_ms: Option<u64>,
     source: WriteSource,
 }
 
@@ -195,7 +197,8 @@ impl Taking {
         if self.by == version.dot {
             return self.drops && self.source.place > version.source.place;
         }
-        self.has_seen(version.dot)
+        let expiry = version.source.operation().expires.zip(self.spares_until_ms);
+        self.has_seen(version.dot) && expiry.is_none_or(|(at, until)| at > until)
     }
 }
 
@@ -375,6 +378,11 @@ impl KeyBook {
             by: dot,
             drops,
             only: None,
+            spares_until_ms: source
+                .operation()
+                .merging
+                .spares_until_ms
+                .filter(|_| write.sets_expiry()),
             source: source.clone(),
         };
         match write {

@@ -25,7 +25,7 @@ mod trim;
 mod twins;
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::{Bound, ControlFlow};
 
 use bytes::Bytes;
@@ -42,6 +42,7 @@ use atoll_core::slot::Superseded;
 use atoll_core::state::{
     BULK_DELETES_MIN, ConflictId, LedgerRow, ReadState, SlotName, SlotPage, WriteState,
 };
+use atoll_core::types::mixed::hidden_increments;
 use atoll_core::{Dot, Entry, Path, ReplicaId, Slot, Timestamp, VersionVector};
 
 pub(crate) use self::due::{Horizon, Look};
@@ -89,6 +90,8 @@ pub(crate) struct Transaction<'a> {
     forgotten: forgotten::Collections,
     records: records::Records,
     pub(crate) mixed: mixed::Before,
+    /// The slots in which the current entry may have hidden increments.
+    pub(crate) hidden_increments: BTreeSet<SlotName>,
     undo: Vec<Undo>,
     /// Versions with a conflict that this group replaced, and how many of them before the entry at hand.
     replaced: Vec<ReplacedVersion>,
@@ -147,6 +150,7 @@ impl<'a> Transaction<'a> {
             forgotten: forgotten::Collections::default(),
             records: records::Records::default(),
             mixed: BTreeMap::new(),
+            hidden_increments: BTreeSet::new(),
             undo: Vec::new(),
             replaced: Vec::new(),
             replaced_before: 0,
@@ -193,6 +197,7 @@ impl<'a> Transaction<'a> {
     /// Starts an entry: what follows can be rolled back.
     pub(crate) fn begin(&mut self) {
         self.forbid_rollback();
+        self.hidden_increments.clear();
         self.mixed.clear();
         self.values.fresh.clear();
         self.replaced_before = self.replaced.len();
@@ -590,6 +595,9 @@ impl WriteState for Transaction<'_> {
 
     fn put_slot(&mut self, at: &SlotName, slot: Slot) {
         self.note_mixed(at);
+        if hidden_increments::are_in(&at.path, &slot) {
+            self.hidden_increments.insert(at.clone());
+        }
         self.undo
             .push(Undo::Slot(self.slots.get_mut().put(at, slot)));
     }

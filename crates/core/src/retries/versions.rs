@@ -125,7 +125,10 @@ impl<S: TwinState> Survivor<'_, S> {
         let context = self.state.context_of(self.at, other.dot)?;
         let context = context.unwrap_or_else(|| self.estimated_context(other));
         for twin in self.twins.iter().filter(|twin| context.covers(twin.dot)) {
-            if !self.is_void(twin)? {
+            // The sibling has spared an outlived mark, which must keep hiding its data.
+            let is_spared = self.version.lifetime().is_some()
+                && self.slot.siblings.iter().any(|v| v.dot == twin.dot);
+            if !is_spared && !self.is_void(twin)? {
                 return Ok(Some(context));
             }
         }

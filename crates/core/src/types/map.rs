@@ -247,7 +247,7 @@ fn expect<S: ReadState>(
         if live && kind == wanted {
             return Ok(());
         }
-        if live {
+        if live && !keyed.is_outlived(&path)? {
             let problem = format!("field {field:?} is {}, not {}", kind.name(), wanted.name());
             return Err(Rejection::TypeMismatch(problem).into());
         }

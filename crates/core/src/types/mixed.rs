@@ -10,6 +10,7 @@ mod draft;
 mod element;
 mod fault;
 pub mod glob;
+pub mod hidden_increments;
 pub mod index;
 pub mod inspect;
 mod key;
@@ -29,7 +30,7 @@ use std::sync::{Mutex, PoisonError};
 use super::Written;
 use super::rules::Rules;
 use crate::extent::Removals;
-use crate::intent::{Action, Rejection};
+use crate::intent::{Action, Intent, Rejection};
 use crate::state::ReadState;
 use crate::view::{Answer, Lens};
 use crate::writer::{Keyed, Writes};
@@ -121,4 +122,20 @@ impl Rules for Mixed {
             }
         }
     }
+}
+
+/// What a draft's intent writes to the root slot. `None` for other intents.
+pub(crate) fn drafted_root_writes(intent: &Intent) -> Option<Vec<SlotWrite>> {
+    let Change::Drafted(drafted) = intent.parsed.0.as_ref()?.downcast_ref::<Change>()? else {
+        return None;
+    };
+    let drafted = drafted.lock().unwrap_or_else(PoisonError::into_inner);
+    Some(
+        drafted
+            .0
+            .iter()
+            .filter(|write| write.changes_root())
+            .cloned()
+            .collect(),
+    )
 }

@@ -1,6 +1,7 @@
 //! The bytes of merge options and lifetimes, in entries and records. Field numbers are never reused.
 
 use crate::entry::Merging;
+use crate::hlc::Timestamp;
 use crate::lifetime::Lifetime;
 
 /// The messages.
@@ -16,6 +17,10 @@ pub(super) mod pb {
         pub(super) is_derived: bool,
         #[prost(bool, tag = "3")]
         pub(super) counts_deletes: bool,
+        #[prost(uint64, optional, tag = "4")]
+        pub(super) spares_until_ms: Option<u64>,
+        #[prost(fixed64, optional, tag = "5")]
+        pub(super) ledger_note: Option<u64>,
     }
 
     /// One lifetime of a key.
@@ -36,11 +41,15 @@ impl From<Merging> for Option<pb::Merging> {
             lifetime,
             is_derived,
             counts_deletes,
+            spares_until_ms,
+            ledger_note,
         } = merging;
         (merging != Merging::default()).then(|| pb::Merging {
             lifetime: lifetime.map(Into::into),
             is_derived,
             counts_deletes,
+            spares_until_ms,
+            ledger_note: ledger_note.map(|time| time.0),
         })
     }
 }
@@ -51,6 +60,8 @@ impl From<pb::Merging> for Merging {
             lifetime: message.lifetime.map(Into::into),
             is_derived: message.is_derived,
             counts_deletes: message.counts_deletes,
+            spares_until_ms: message.spares_until_ms,
+            ledger_note: message.ledger_note.map(Timestamp),
         }
     }
 }

@@ -48,6 +48,10 @@ impl Gone {
             let name = (operation.collection.clone(), operation.key.clone());
             let taken = self.keys.entry(name.clone()).or_default();
             for write in &operation.writes {
+                // Outlived marks stay. `follows_entries` checks which marks this one takes.
+                if write.sets_expiry() && operation.merging.spares_until_ms.is_some() {
+                    continue;
+                }
                 let clears = match write {
                     SlotWrite::Assign { clear, .. } => *clear,
                     SlotWrite::Sweep { .. } | SlotWrite::DropElements { .. } => true,

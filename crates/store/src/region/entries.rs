@@ -226,13 +226,15 @@ impl Work<'_> {
             && let Some(SlotWrite::Add { path, .. }) = operation.writes.last()
             && path.is_root()
         {
-            return Ok(self
-                .tx
-                .slot(&operation.slot(path))?
-                .counter
-                .value()
-                .try_into()
-                .ok());
+            let mut root = self.tx.slot(&operation.slot(path))?;
+            if let Some(outlived) = operation
+                .merging
+                .spares_until_ms
+                .and_then(|ms| root.outlived(ms))
+            {
+                outlived.hide(path, &mut root);
+            }
+            return Ok(root.counter.value().try_into().ok());
         }
         Ok(None)
     }
@@ -315,6 +317,10 @@ impl Work<'_> {
             } else {
                 let objections = self.objections(&entry, now)?;
                 self.apply_whole(&entry)?;
+                let mut hidden = std::mem::take(&mut self.tx.hidden_increments);
+                hidden.retain(|_| entry.changes_data());
+                let (origin, carried) =
+                    (entry.dot.replica, entry.returns.map(|old| old.dot.replica));
                 self.take_in(&entry);
                 if entry.member.is_some() {
                     is_removed = self.catalog.regions.is_removed(sender);
@@ -326,6 +332,11 @@ impl Work<'_> {
                 }
                 self.apply_decided(&decided, now)?;
                 merged.applied += 1;
+                if let Some(now) =
+                    now.filter(|now| !hidden.is_empty() && self.may_write(*now).is_ok())
+                {
+                    self.note_hidden_increments(now, hidden, origin, carried)?;
+                }
                 if let Some(now) = now.filter(|_| !objections.is_empty()) {
                     self.originate_whole(Entry {
                         operations: objections,

@@ -8,8 +8,9 @@ use bytes::Bytes;
 
 use atoll_core::expand::Failure;
 use atoll_core::intent::{Action, Intent, Precondition, Rejection};
+use atoll_core::lifetime::Outlived;
 use atoll_core::state::{ReadState as _, SlotName};
-use atoll_core::{Dot, Entry, Level, Operation, Timestamp, expiry, view};
+use atoll_core::{Dot, Entry, Level, Operation, Timestamp, expiry, returning, view};
 
 use super::expiring_parts::{LargeKeys, Step};
 use super::{Outcome, Work};
@@ -21,6 +22,8 @@ use atoll_core::sweep;
 const SLOTS_MAX: usize = 16_384;
 /// So many bytes of a path in the entry count as one more slot.
 const SLOT_PATH_BYTES: usize = 256;
+/// How far the clock of a region that renews a key may be behind.
+const SKEW_MS: u64 = 10_000;
 
 impl Work<'_> {
     /// Sweeps the keys of these records, unless they were renewed. Without records it writes an empty entry.
@@ -144,7 +147,7 @@ impl Work<'_> {
         let (mut operations, mut idle, damage_met) =
             (Vec::<Operation>::new(), Vec::new(), self.tx.damage().times);
         let (mut swept, mut large) = (BTreeSet::new(), LargeKeys::default());
-        let mut trimmed = BTreeSet::new();
+        let (mut trimmed, mut spared) = (BTreeSet::new(), BTreeSet::new());
         for (place, intent) in intents.iter().enumerate() {
             let spec = self.catalog.collections.get(&intent.collection);
             let is_drafted = spec.is_some_and(|spec| spec.data_type.is_drafted(&intent.action));
@@ -162,8 +165,12 @@ impl Work<'_> {
             let expires = expires.filter(|expires| expires.at <= now.millis() && !is_drafted);
             if let Some(part) = outlived
                 && expires.is_none()
-                && trimmed.insert(root.clone())
+                && !trimmed.contains(&root)
+                && !self
+                    .spares(intent, &part, &mut spared)
+                    .map_err(Failure::State)?
             {
+                trimmed.insert(root.clone());
                 operations.push(match self.split_removal(&root, Some(&part), &mut large)? {
                     Some(last_part) => last_part,
                     None => part.removal(&self.tx, &root).map_err(Failure::State)?.0,
@@ -221,6 +228,35 @@ impl Work<'_> {
                 .map_err(Failure::State)?;
         }
         Ok(())
+    }
+
+    /// Whether a write leaves outlived data for a renewal that may still arrive. `spared` has the keys that were already read.
+    fn spares(
+        &self,
+        intent: &Intent,
+        part: &Outlived,
+        spared: &mut BTreeSet<SlotName>,
+    ) -> Result<bool, StoreError> {
+        let root = SlotName::root(&intent.collection, &intent.key);
+        // Escrow shares would count the hidden stock.
+        let spares = self.drafts_as.is_none()
+            && !self.catalog.has_minimum(&intent.collection)
+            && part.is_spared_by(intent, &self.tx.slot(&root)?)
+            && self.may_lack_writes_before(part.expires.at.saturating_add(SKEW_MS))?
+            && (spared.contains(&root) || part.can_stay(&self.tx, &root, self.me())?);
+        spared.extend(spares.then_some(root));
+        Ok(spares)
+    }
+
+    /// Every write that is still to arrive was made after this region's last stable entry, unless a region rejoins.
+    fn may_lack_writes_before(&self, ms: u64) -> Result<bool, StoreError> {
+        let last = Dot::new(self.me(), self.next.stable.get(self.me()));
+        // Whether a carrier is found under its own dot depends on grouping.
+        let logged = self.tx.with_entry(last, |entry| {
+            entry.returns.is_none().then(|| returning::written(entry))
+        })?;
+        let truncated = Timestamp(self.retained.gone_times.get(last.replica));
+        Ok(self.awaits_anybody() || logged.flatten().unwrap_or(truncated).millis() < ms)
     }
 
     pub(super) fn sweep_expired(

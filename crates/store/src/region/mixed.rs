@@ -1,12 +1,14 @@
 //! Runs Redis' commands, and keeps the indexes of Mixed collections. See docs/develop/redis.md.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 
-use atoll_core::Timestamp;
 use atoll_core::expand::Failure;
 use atoll_core::intent::{Intent, Rejection};
 use atoll_core::state::{ReadState as _, SlotName};
-use atoll_core::types::mixed::Batch;
+use atoll_core::types::mixed::{Batch, hidden_increments};
+use atoll_core::{Level, ReplicaId, Timestamp, sweep};
 
 use super::{Output, Work};
 use crate::StoreError;
@@ -38,6 +40,33 @@ impl Work<'_> {
             intents.extend(deletes.into_iter().flatten());
             Ok(intents)
         })
+    }
+
+    /// Writes the [ledger notes](hidden_increments) for the slots of an applied entry. If that was a carrier, the rejoining
+    /// region is responsible for the `carried` origin.
+    pub(super) fn note_hidden_increments(
+        &mut self,
+        now: Timestamp,
+        slots: BTreeSet<SlotName>,
+        carrier: ReplicaId,
+        carried: Option<ReplicaId>,
+    ) -> Result<(), StoreError> {
+        if self.catalog.level < Level::READ_MODIFY_WRITES {
+            return Ok(());
+        }
+        for at in slots {
+            let is_own = |origin: ReplicaId| match Some(origin) == carried {
+                true => carrier == self.me(),
+                false => sweep::responsible(origin, &self.catalog.regions) == Some(self.me()),
+            };
+            let mut entry = self.next_reaction(now);
+            if let Some(note) = hidden_increments::note(&entry, &at, self.tx.slot(&at)?, is_own) {
+                entry.operations.push(note);
+                self.originate_whole(entry)?;
+                self.spill_entries()?;
+            }
+        }
+        Ok(())
     }
 
     /// After an entry was applied.

@@ -160,8 +160,8 @@ impl Work<'_> {
         // Without the sweep that made way for a write, the old key would show through, or its expiry would take the new one.
         let is_of_client = old.changes_data();
         let returns = is_of_client
-// The totals in later resets assume that these sums were collected.
-|| old.operations.iter().any(Operation::is_counter_gc)
+            // The totals in later resets assume that these sums were collected.
+            || old.operations.iter().any(Operation::is_counter_gc)
             || (old.level >= Level::RETRIES && old.idempotency.is_some())
             || (is_eighth && old.operations.iter().any(Operation::is_expiry));
         // A fork may begin with an entry that does not return.
@@ -217,8 +217,11 @@ impl Work<'_> {
         if has_retries {
             self.tx.add_discounts(&mut entry)?;
         }
+        let carried = entry.version_dot().replica;
         let conflicts = self.originate_whole(entry)?;
+        let hidden = std::mem::take(&mut self.tx.hidden_increments);
         self.retract_twins(now)?;
+        self.note_hidden_increments(now, hidden, self.me(), Some(carried))?;
         let recovery = Arc::make_mut(&mut self.recovery);
         recovery.returned += u64::from(is_of_client);
         recovery.conflicts += u64::from(conflicts > 0);

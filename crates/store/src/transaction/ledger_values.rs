@@ -5,6 +5,8 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use bytes::Bytes;
+
 use atoll_core::content::Class;
 use atoll_core::state::{ConflictId, ReadState, SlotName};
 use atoll_core::{Content, Dot, Quote, Value};

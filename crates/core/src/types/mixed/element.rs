@@ -193,7 +193,7 @@ pub(super) fn listed(kind: Kind, elements: Vec<Element>, with_values: bool) -> R
 }
 
 /// The value that increments are added to.
-fn latest_value(slot: &Slot) -> Option<Bytes> {
+pub(super) fn latest_value(slot: &Slot) -> Option<Bytes> {
     let live = slot.visible().filter(|one| one.content.is_live());
     let latest = live.max_by_key(|one| (one.written().millis(), one.as_partner().rank()))?;
     Some(match &latest.content {

@@ -41,7 +41,7 @@ const EXACT: [Exact; 5] = [
 const COUNT: &str = "n";
 #[rustfmt::skip]
 const ON_ANY: [&str; 22] = [
-    "incrbyfloat k 0.1", "hincrbyfloat k a -0.7", "zincrby k 0.1 a", "append k 1",
+    "incrbyfloat k 0.1", "hincrbyfloat k a -0.7", "zincrby k 0.1 a", "append k x",
     "set k #", "set k # px 20", "incr k", "del k", "del k", "pexpire k 9", "persist k", "hset k a #", "hincrby k a 1", "hdel k a",
     "sadd k a #", "spop k", "zadd k # a 1 b", "zincrby k 2 a", "zpopmin k", "lpush k a #", "lset k 0 #", "rpop k",
 ];

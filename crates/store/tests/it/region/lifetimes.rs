@@ -1,7 +1,7 @@
 //! An expiry applies to one lifetime of a key, in every data type.
 
 use atoll_core::expiry::{self, Expires, Expiry};
-use atoll_core::intent::Intent;
+use atoll_core::intent::{Action, Intent, Precondition};
 use atoll_core::view::Answer;
 use atoll_core::{Value, types};
 use atoll_store::{Command, Upkeep, query, records};
@@ -170,4 +170,93 @@ fn a_redis_write_restarts_the_default_expiry() {
         );
         assert_eq!(pair.merged(70, &format!("pttl {key}")), "5");
     }
+}
+
+#[test]
+fn a_write_during_catch_up_leaves_items_for_their_renewal() {
+    for (key, write, read) in TYPES {
+        for ttl in [format!("pexpire {key} 900"), format!("persist {key}")] {
+            let mut pair = recreated(key, write);
+            pair.run(0, 90, &format!("pexpire {key} 900"));
+            pair.0.deliver(0, 1, 1);
+            pair.run(1, 250, &format!("{ttl}; {}", write.replace('#', "8")));
+            assert_eq!(sum(&pair.read(1, 300, read)), 12, "{write}");
+            assert_eq!(sum(&pair.merged(300, read)), 14, "{write}");
+        }
+    }
+}
+
+#[test]
+fn a_delete_during_catch_up_is_final() {
+    for (key, write, _) in TYPES {
+        let mut pair = recreated(key, write);
+        pair.run(0, 90, &format!("pexpire {key} 900"));
+        pair.0.deliver(0, 1, 1);
+        pair.run(1, 250, &format!("del {key}"));
+        assert_eq!(pair.merged(300, &format!("exists {key}")), "0", "{write}");
+    }
+}
+
+#[test]
+fn a_write_removes_outlived_items_once_no_renewal_can_arrive() {
+    for (key, write, read) in TYPES {
+        let mut pair = recreated(key, write);
+        pair.run(1, 20_000, "set other 1");
+        pair.0.settle();
+        pair.0.tell_stable(1);
+        pair.run(1, 20_001, &write.replace('#', "8"));
+        // A reader at this time would see items that are only hidden.
+        assert_eq!(sum(&pair.merged(50, read)), 12, "{write}");
+    }
+}
+
+#[test]
+fn an_outlived_field_does_not_decide_the_type_of_a_new_one() {
+    let mut pair = recreated("m:k", "hset m:k # x");
+    pair.0.settle();
+    pair.run(1, 250, "hincrby m:k 2 7");
+    assert_eq!(pair.merged(300, "hget m:k 2"), "7");
+}
+
+#[test]
+fn removal_in_parts_leaves_the_later_lifetime() {
+    for write in ["sadd k #", "rpush k #", "hset k # x", "hincrby k # 1"] {
+        let mut pair = recreated("k", write);
+        pair.0.seats[0].set_bulk_deletes_min(2);
+        for item in 10..40 {
+            pair.run(0, 30, &write.replace('#', &item.to_string()));
+        }
+        let length = match &write[..1] {
+            "s" => "scard k",
+            "r" => "llen k",
+            _ => "hlen k",
+        };
+        assert_eq!(pair.merged(50, length), "32");
+        pair.0.tell_stable(0);
+        let parts = (0..100)
+            .take_while(|_| super::large::expire(&mut pair.0, 0, 300))
+            .count();
+        assert!((1..100).contains(&parts), "{write}");
+        assert_eq!(pair.merged(50, length), "1", "{write}");
+    }
+}
+
+#[test]
+fn an_update_of_a_replaced_document_does_not_revive_an_expired_creation() {
+    let mut pair = Pair::new(None);
+    pair.0.change(0, 10, ("d", "k"), put(r#"{"old":1}"#));
+    pair.0.settle();
+    pair.0.change(1, 20, ("d", "k"), Action::Delete);
+    let creation = Intent {
+        expiry: Some(Expiry::After(50)),
+        precondition: Some(Precondition::Absent),
+        ..intent("d", "k", put(r#"{"secret":1}"#))
+    };
+    pair.0.write(1, 30, &[creation]);
+    pair.0.change(0, 200, ("d", "k"), patch(r#"{"seen":1}"#));
+    pair.0.settle();
+    let mut slots = query::slots(&**pair.0.seats[0].engine(), &name("d"), &key("k")).unwrap();
+    expiry::hide(&mut slots, || at(300).millis());
+    assert!(slots.is_empty());
+    assert!(pair.ledger_rows() > 0);
 }

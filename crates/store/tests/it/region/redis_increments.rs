@@ -1,10 +1,14 @@
 //! Concurrent read-modify-write commands add up, or leave a ledger row.
 
+use atoll_core::Content;
 use atoll_core::state::SlotName;
 use atoll_core::types::mixed::Watched;
 
 use super::commands::{key, name};
+use super::engines::Kind;
+use super::recovery::come_back;
 use super::redis_clients::{Pair, batch};
+use super::shown::conflicts;
 
 fn concurrently(before: &str, first: &str, second: &str) -> Pair {
     let mut pair = Pair::new(None);
@@ -97,4 +101,41 @@ fn equal_writes_to_a_watched_key_conflict() {
     }
     assert_eq!(pair.merged(20, "get k"), "1");
     assert_eq!(pair.ledger_rows(), 1);
+}
+
+#[test]
+fn increments_that_a_text_hides_lose_in_the_ledger() {
+    for (text, increments, read, shown, lost) in [
+        ("set k a", "incr k; incrby k 4", "get k", "a", "5"),
+        ("append k a", "incrbyfloat k 0.5", "get k", "1a", "0.5"),
+        ("hset h f a", "hincrby h f -2", "hget h f", "a", "-2"),
+    ] {
+        for is_evicted in [false, true] {
+            let mut pair = concurrently("set k 1, hset h f 1", text, increments);
+            if is_evicted {
+                come_back(&mut pair.0);
+            } else {
+                assert_eq!(pair.merged(40, read), shown);
+            }
+            assert_eq!(pair.read(0, 40, read), shown);
+            let region = pair.0.seats[0].region();
+            let specs = region.catalog().collections.values().cloned().collect();
+            let last = conflicts(&**region.engine(), specs).pop().unwrap();
+            assert_eq!(last.verdict.winner, Some(last.row.first.dot));
+            assert!(
+                matches!(&last.contents[1], Some(Content::Value(value)) if value.data == lost),
+                "{last:?}"
+            );
+            pair.0.check_follower(1, Kind::Memory);
+        }
+    }
+}
+
+#[test]
+fn a_ledger_note_does_not_outlast_a_concurrent_delete() {
+    let mut pair = concurrently("set k 1", "set k a", "incr k");
+    pair.0.deliver(1, 0, usize::MAX);
+    pair.run(0, 40, "del k");
+    assert_eq!(pair.merged(50, "exists k"), "0");
+    assert!(pair.ledger_rows() > 0);
 }
