@@ -1,5 +1,6 @@
 //! Routes pub/sub messages to this node's subscribers, and to other nodes. See docs/develop/messages.md.
 
+mod backlog;
 pub(crate) mod census;
 mod holding;
 mod inbox;
@@ -15,7 +16,9 @@ use tokio::time::Instant;
 use atoll_core::VersionVector;
 use atoll_core::types::mixed::glob;
 use atoll_node_data::Data;
+use atoll_node_host::memory::Pool;
 
+use self::backlog::Backlog;
 use self::census::Census;
 use self::holding::Holding;
 pub(crate) use self::inbox::Inbox;
@@ -23,6 +26,10 @@ use crate::locked;
 
 /// Stands for this node among the random ids of senders.
 const LOCAL: u64 = 0;
+/// From this size, a node keeps one copy of a payload for all subscribers.
+const SHARED_BYTES_MIN: usize = 8 << 10;
+/// The limit on those copies if the clients' pool is smaller.
+const BACKLOG_BYTES: usize = 32 << 20;
 
 /// The databases in which a client has permission for a channel. A message reaches the subscribers that share one with the publisher.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -78,9 +85,24 @@ pub(crate) struct Channels {
     pub(crate) has_held: Notify,
     /// Keeps two large messages from claiming the same free capacity.
     large_turn: Semaphore,
+    shared: Backlog,
 }
 
 impl Message {
+    pub(crate) fn is_shared(&self) -> bool {
+        self.payload.len() >= SHARED_BYTES_MIN
+    }
+
+    /// The memory that each subscriber needs.
+    pub(crate) fn private_bytes(&self) -> usize {
+        self.bytes()
+            - if self.is_shared() {
+                self.payload.len()
+            } else {
+                0
+            }
+    }
+
     fn bytes(&self) -> usize {
         size_of::<Delivery>() + self.channel.len() + self.payload.len()
     }
@@ -94,6 +116,7 @@ impl Channels {
             census: Mutex::default(),
             has_held: Notify::new(),
             large_turn: Semaphore::new(1),
+            shared: Backlog::default(),
         }
     }
 
@@ -163,7 +186,7 @@ impl Channels {
     pub(crate) fn release(&self, data: &Data) -> bool {
         let mut holding = locked(&self.holding);
         let dropped = holding.release(&data.applied(), Instant::now(), |one| {
-            self.deliver(data, &one.message, one.skips_global)
+            self.deliver(data, &one.message, one.skips_global);
         });
         data.metrics().ephemeral("dropped", dropped);
         !holding.is_empty()
@@ -171,19 +194,50 @@ impl Channels {
 
     pub(crate) fn deliver(&self, data: &Data, message: &Message, skips_global: bool) {
         let (all, mut dropped) = (locked(&self.listeners), 0);
+        let (mut message, mut has_room) = (message.clone(), true);
+        if message.is_shared() {
+            let memory = data.memory().charge(Pool::Clients, message.payload.len());
+            message.payload = self.shared.track(memory.attach(message.payload));
+            let limit = data.memory().capacity(Pool::Clients).max(BACKLOG_BYTES);
+            if self.shared.bytes() > limit {
+                dropped += disconnect_slowest(&all);
+            }
+            // Their sockets release the memory a little later.
+            has_room = self.shared.bytes() <= limit.saturating_mul(2);
+        }
         for (topic, listeners) in matching(&all, &message.channel) {
             for Listener { audience, inbox } in listeners.values() {
                 if audience.meets(message.audience) && !(skips_global && audience.is_global) {
                     let pattern = topic.is_pattern.then(|| topic.name.clone());
-                    dropped += inbox.push(Message {
-                        pattern,
-                        ..message.clone()
-                    });
+                    dropped += if has_room {
+                        inbox.push(Message {
+                            pattern,
+                            ..message.clone()
+                        })
+                    } else {
+                        inbox.close()
+                    };
                 }
             }
         }
         data.metrics().ephemeral("dropped", dropped);
     }
+}
+
+/// Returns the number of dropped messages.
+fn disconnect_slowest(all: &BTreeMap<Topic, BTreeMap<usize, Listener>>) -> u64 {
+    let inboxes = || {
+        all.values()
+            .flat_map(BTreeMap::values)
+            .map(|one| &one.inbox)
+    };
+    let most = inboxes()
+        .map(|inbox| inbox.shared.bytes())
+        .max()
+        .unwrap_or(0);
+    inboxes()
+        .filter(|inbox| inbox.shared.bytes() > most / 2)
+        .fold(0, |dropped, inbox| dropped + inbox.close())
 }
 
 /// The topics that get the messages of a channel.

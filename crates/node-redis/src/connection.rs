@@ -116,7 +116,7 @@ impl Connection {
         let unanswered =
             self.socket.input.len() + self.parser.bytes + self.group_bytes + self.transaction.bytes;
         self.share
-            .hold(unanswered + subscribed + self.socket.output.len() + more_bytes)
+            .hold(unanswered + subscribed + self.socket.output.private_bytes() + more_bytes)
     }
 
     /// Discards the commands that have not run. The client gets its pending replies and an error, if those fit.
@@ -228,7 +228,7 @@ impl Connection {
             command,
             reply.as_deref().ok(),
         );
-        self.socket.output.extend_from_slice(&reply?);
+        self.socket.output.tail.extend_from_slice(&reply?);
         if self.socket.is_full() {
             self.count_memory()?;
             self.socket.send().await?;
@@ -237,7 +237,7 @@ impl Connection {
     }
 
     pub(crate) fn say(&mut self, reply: &Reply) {
-        reply.encode(self.client.protocol, &mut self.socket.output);
+        reply.encode(self.client.protocol, &mut self.socket.output.tail);
     }
 
     async fn answer(&mut self, call: Call) -> Answer<Bytes> {

@@ -3,7 +3,7 @@
 //! | file | does |
 //! |---|---|
 //! | this one | accepts connections |
-//! | [`connection`] | takes one client's commands from its [`socket`] and [`parser`], within [`memory`] |
+//! | [`connection`] | takes one client's commands from its [`socket`] and [`parser`], and queues its [`output`], within [`memory`] |
 //! | [`pipeline`], [`transaction`], [`blocking`] | commands on keys: in a row, in `MULTI`, and [`pops`] that wait in [`lines`] |
 //! | [`sharing`] | makes one entry of the writes of several clients |
 //! | [`scripts`] | keeps scripts, and commits what [`lua`] makes of them |
@@ -29,6 +29,7 @@ mod lua;
 mod memory;
 mod notifications;
 mod options;
+mod output;
 mod parser;
 mod pipeline;
 mod popped;

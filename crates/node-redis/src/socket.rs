@@ -7,11 +7,12 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use bytes::BytesMut;
+use bytes::{Buf as _, BytesMut};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 use tokio::time::timeout;
 use tokio_util::io::{poll_read_buf, poll_write_buf};
 
+use crate::output::Output;
 use crate::statistics::{Counter, Traffic};
 
 /// A buffer that has grown beyond this is given back once it is empty.
@@ -31,7 +32,7 @@ pub(crate) struct Socket {
     stream: Box<dyn Stream>,
     traffic: Arc<Traffic>,
     pub(crate) input: BytesMut,
-    pub(crate) output: BytesMut,
+    pub(crate) output: Output,
 }
 
 impl Socket {
@@ -40,17 +41,17 @@ impl Socket {
             stream: Box::new(stream),
             traffic,
             input: BytesMut::new(),
-            output: BytesMut::new(),
+            output: Output::default(),
         }
     }
 
     pub(crate) fn is_full(&self) -> bool {
-        self.output.len() > UNSENT_BYTES_MAX
+        self.output.remaining() > UNSENT_BYTES_MAX
     }
 
     /// Sends and reads, until bytes have come or a long answer has gone. It can be cancelled.
     pub(crate) async fn exchange(&mut self) -> io::Result<()> {
-        let is_long = self.output.len() > KEPT_BYTES;
+        let is_long = self.output.remaining() > KEPT_BYTES;
         shrink(&mut self.input);
         self.input.reserve(KEPT_BYTES / 2);
         poll_fn(|context| {
@@ -65,7 +66,7 @@ impl Socket {
 
     /// Waits until no more than so many bytes are left to send.
     async fn send_down_to(&mut self, left: usize) -> io::Result<()> {
-        while self.output.len() > left {
+        while self.output.remaining() > left {
             some_bytes(
                 &self.traffic.output_bytes,
                 timeout(STALLED_AFTER, self.stream.write_buf(&mut self.output)).await?,
@@ -91,7 +92,7 @@ impl Socket {
     }
 
     fn poll_send(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        while !self.output.is_empty() {
+        while self.output.has_remaining() {
             some_bytes(
                 &self.traffic.output_bytes,
                 ready!(poll_write_buf(
@@ -101,7 +102,7 @@ impl Socket {
                 )),
             )?;
         }
-        shrink(&mut self.output);
+        shrink(&mut self.output.tail);
         Pin::new(&mut self.stream).poll_flush(context)
     }
 }

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use bytes::Bytes;
+
 use atoll_core::permission::Verb;
 use atoll_core::types::mixed::{Call, Protocol, Reply, Scope, glob, names};
 use atoll_core::{Dot, VersionVector};
@@ -17,6 +19,8 @@ const NAME_BYTES_MAX: usize = 1024;
 const PAYLOAD_BYTES_MAX: usize = 8 << 20;
 /// What a subscription takes beside its name.
 const TOPIC_BYTES: usize = 256;
+/// The placeholder for a shared payload.
+const EMPTY_BULK: &str = "$0\r\n\r\n";
 
 pub(crate) struct Subscriptions {
     redis: Arc<Redis>,
@@ -146,6 +150,7 @@ impl Connection {
             if self.client.must_not_see(&message) {
                 continue;
             }
+            let (is_shared, private_bytes) = (message.is_shared(), message.private_bytes());
             let Message {
                 audience,
                 channel,
@@ -157,7 +162,7 @@ impl Connection {
                     .audience(Verb::Read, &channel, audience.database.unwrap_or(0))?;
             if !permitted.meets(audience)
                 || self.socket.is_full()
-                || self.reserve(payload.len()).is_err()
+                || self.reserve(private_bytes).is_err()
             {
                 self.client
                     .data
@@ -170,14 +175,24 @@ impl Connection {
             } else {
                 "message"
             };
+            let (copied, shared) = if is_shared {
+                (Bytes::new(), Some(payload))
+            } else {
+                (payload, None)
+            };
             self.say(&Reply::Push(
                 [kind.into()]
                     .into_iter()
                     .chain(pattern)
-                    .chain([channel, payload])
+                    .chain([channel, copied])
                     .map(Reply::Bulk)
                     .collect(),
             ));
+            if let Some(payload) = shared {
+                let output = &mut self.socket.output;
+                output.tail.truncate(output.tail.len() - EMPTY_BULK.len());
+                output.push_shared_bulk(payload);
+            }
         }
         Ok(())
     }

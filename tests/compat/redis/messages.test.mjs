@@ -29,6 +29,16 @@ test("every node receives a burst completely and in order", async (t) => {
   }
 });
 
+test("the largest message reaches many subscribers of one node", async (t) => {
+  const [size, received] = [8 << 20, Array(64).fill(0)];
+  for (const place of received.keys()) {
+    const { socket } = await open(t, "eu", "subscribe large");
+    socket.removeAllListeners("data").on("data", (/** @type {string} */ text) => (received[place] += text.length));
+  }
+  assert.equal(await (await open(t, "eu"))("publish", "large", "x".repeat(size)), received.length);
+  await until("all have the message", () => received.every((bytes) => bytes > size));
+});
+
 test("counts cover the region", async (t) => {
   const subscribers = await Promise.all(NODES.map((node) => open(t, node, "subscribe room", "psubscribe ro*")));
   const counts = async (/** @type {string} */ expected) => {

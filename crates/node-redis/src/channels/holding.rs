@@ -116,7 +116,7 @@ mod tests {
         let mut texts = Vec::new();
         let dropped = [(1, now), (2, now), (2, Instant::now() + HELD_FOR)].map(|(seq, at)| {
             holding.release(&vector(seq), at, |one| {
-                texts.push(one.message.payload.clone())
+                texts.push(one.message.payload.clone());
             })
         });
         assert_eq!(texts, ["c", "a", "b"]);

@@ -8,6 +8,7 @@ use tokio::sync::Notify;
 use atoll_node_host::memory::MemoryBudget;
 
 use super::Message;
+use super::backlog::Backlog;
 use crate::locked;
 use crate::memory::Share;
 
@@ -17,6 +18,7 @@ pub(crate) struct Inbox {
     /// `None` after an overflow.
     queue: Mutex<Option<Queue>>,
     changed: Notify,
+    pub(super) shared: Backlog,
 }
 
 struct Queue {
@@ -35,22 +37,33 @@ impl Inbox {
         Inbox {
             queue: Mutex::new(Some(queue)),
             changed: Notify::new(),
+            shared: Backlog::default(),
         }
     }
 
     /// Returns the number of dropped messages.
-    pub(super) fn push(&self, message: Message) -> u64 {
+    pub(super) fn push(&self, mut message: Message) -> u64 {
         let mut guard = locked(&self.queue);
         let Some(queue) = guard.as_mut() else {
             return 1;
         };
-        queue.bytes += message.bytes();
+        queue.bytes += message.private_bytes();
+        if message.is_shared() {
+            message.payload = self.shared.track(message.payload);
+        }
         queue.messages.push_back(message);
         self.changed.notify_one();
-        if queue.bytes <= BYTES_MAX && queue.share.hold(queue.bytes).is_ok() {
+        if queue.bytes + self.shared.bytes() <= BYTES_MAX && queue.share.hold(queue.bytes).is_ok() {
             return 0;
         }
         guard.take().map_or(0, |queue| queue.messages.len() as u64)
+    }
+
+    /// Disconnects the subscriber. Returns the number of dropped messages, where the socket's backlog counts as one.
+    pub(super) fn close(&self) -> u64 {
+        let queue = locked(&self.queue).take();
+        self.changed.notify_one();
+        queue.map_or(0, |queue| 1 + queue.messages.len() as u64)
     }
 
     /// Takes all messages. `None` if one was dropped.
