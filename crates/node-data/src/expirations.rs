@@ -1,14 +1,77 @@
-//! Reads the expiry index. Nothing here checks permissions, so callers filter what they reveal.
+//! Reads expiry times from the index and the log. Nothing here checks permissions, so callers filter what they reveal.
 
 use std::ops::Range;
 use std::sync::atomic::Ordering;
 
+use bytes::Bytes;
+
 use atoll_core::state::SlotName;
+use atoll_core::{Key, Operation, Path, SlotWrite, returning, wire};
+use atoll_store::Arrival;
 use atoll_store::records::expiry;
 
 use super::{Data, DataError};
 
+const PAGE_BYTES: usize = 256 << 10;
+
+/// How an operation affects the existence of its key.
+pub struct RootWrite {
+    pub root: SlotName,
+    /// By the writer's clock.
+    pub written_ms: u64,
+    /// Whether it removes the key, possibly to create it again.
+    pub removes: bool,
+    pub expires_ms: Option<u64>,
+}
+
+impl RootWrite {
+    /// `None` if the operation only changes elements, or removes an earlier lifetime.
+    pub fn of(operation: &Operation, written_ms: u64) -> Option<RootWrite> {
+        let writes = operation.writes.at(&Path::root());
+        if writes.is_empty() || operation.ends_one_lifetime() {
+            return None;
+        }
+        // A slice would keep the whole entry in memory.
+        let key = Key::new(Bytes::copy_from_slice(operation.key.as_bytes())).ok()?;
+        Some(RootWrite {
+            root: SlotName::root(&operation.collection, &key),
+            written_ms,
+            removes: writes
+                .iter()
+                .any(|write| matches!(**write, SlotWrite::Drop { .. } | SlotWrite::Sweep { .. })),
+            expires_ms: operation.expires.filter(|_| !operation.is_expiry()),
+        })
+    }
+}
+
 impl Data {
+    /// One page of the log after an arrival index, and the page's last index. That is `None` at the end of the log.
+    pub async fn root_writes(
+        &self,
+        after: u64,
+    ) -> Result<(Vec<RootWrite>, Option<u64>), DataError> {
+        self.run(move |data| {
+            let (mut writes, mut last, mut bytes) = (Vec::new(), None, 0);
+            let mut visit = |arrival: Arrival| {
+                if let Ok(entry) = wire::decode_entry(&arrival.frame) {
+                    let written_ms = returning::written(&entry).millis();
+                    writes.extend(
+                        entry
+                            .operations
+                            .iter()
+                            .filter_map(|one| RootWrite::of(one, written_ms)),
+                    );
+                }
+                last = Some(arrival.index);
+                bytes += arrival.frame.len();
+                bytes < PAGE_BYTES
+            };
+            data.snapshot(|read| atoll_store::log::read(read, after + 1, &mut visit))?;
+            Ok((writes, last))
+        })
+        .await
+    }
+
     /// Keys that expire at or before this time are absent.
     pub fn expiry_time_ms(&self) -> u64 {
         self.node().time().expiry_time()
@@ -30,16 +93,16 @@ impl Data {
         Ok(keys)
     }
 
-    /// Keeps those of [`Data::expiring_keys`] that expire completely.
-    pub async fn fully_expired(
+    /// Replaces each time with the current expiry of the whole key, and omits keys without one.
+    pub async fn current_expiries(
         &self,
         keys: Vec<(u64, SlotName)>,
     ) -> Result<Vec<(u64, SlotName)>, DataError> {
         self.run(move |data| {
             let mut expired = Vec::new();
             data.snapshot(|read| {
-                for (at_ms, root) in keys {
-                    if expiry::ends_key(read, &root, at_ms)? {
+                for (_, root) in keys {
+                    if let Some(at_ms) = expiry::of_key(read, &root)? {
                         expired.push((at_ms, root));
                     }
                 }

@@ -94,6 +94,7 @@ pub use self::conflicts::{ConflictFilter, DROP, KINDS, Row, Versions};
 pub use self::cursor::Cursor;
 pub use self::deleting::Deleted;
 pub use self::error::DataError;
+pub use self::expirations::RootWrite;
 pub use self::feed::Line;
 pub use self::feed::values::Change;
 pub use self::filtering::{Filtered, Source};

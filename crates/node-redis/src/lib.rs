@@ -11,7 +11,7 @@
 //! | [`client`], [`about`], [`info`], [`statistics`] | who asks, and what the node says of itself |
 //! | [`session`] | session guarantees and `WAIT` |
 //! | [`requeue`] | puts back what was [`popped`] for a client that cannot receive it |
-//! | [`notifications`] | keyspace notifications |
+//! | [`notifications`] | keyspace notifications, derived from [`probes`] |
 //! | [`gossip`] | exchanges ephemeral messages with other nodes |
 //! | [`options`] | settings from environment variables |
 //! | [`refusals`] | every error in Redis' words |
@@ -34,6 +34,7 @@ mod parser;
 mod pipeline;
 mod popped;
 mod pops;
+mod probes;
 mod refusals;
 mod requeue;
 mod scripts;

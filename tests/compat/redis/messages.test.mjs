@@ -83,11 +83,27 @@ test("each node reports an expiry once, and none for a renewed or deleted key", 
   for (const subscriber of subscribers) assert.deepEqual([(await subscriber.next())[2], (await subscriber.next())[2]].sort(), ["first", "second"]);
 });
 
+test("an expiry is reported if the key is overwritten at once, or replicates late", async (t) => {
+  const redis = await open(t, "eu");
+  const [near, far] = await Promise.all(["eu", "us"].map((node) => open(t, node, "subscribe __keyevent@0__:expired")));
+  await redis("set ready 1 px 300");
+  for (const subscriber of [near, far]) assert.equal((await subscriber.next())[2], "ready");
+  await store.link("eu", "us", "pause");
+  await redis("set lease old px 20");
+  for (let tries = 0; (await redis("set lease new nx")) === null; tries++) assert.ok(tries < 10_000);
+  await redis("set late 1 px 20");
+  for (const subscriber of [near, far]) {
+    assert.deepEqual([(await subscriber.next())[2], (await subscriber.next())[2]].sort(), ["late", "lease"]);
+    await store.link("eu", "us", "resume");
+  }
+});
+
 test("commands cause the same events as in Redis", needs(program("redis-server")), async (t) => {
   await besideRedis(store);
   const commands = `set s 1 ex 900; set s 2 nx; incr s; append s 0; persist s; rename s t; copy t u; del none t t; getdel u; mset m 1 n 2; expire m -1
     hset h a 1; hsetnx h a 2; hincrby h a 1; hdel h a; rpush l 3 1 2; sort l store o; lmove l k left right; lpop l 5; lpop l; blpop l k 1; ltrim o 1 0
-    sadd e a b; sadd e a; sunionstore f e; spop f 2; zadd z 1 a 2 b; zadd z 3 a; zadd z nx 4 a; zincrby z 1 a; zpopmin z; zrem z a; lpush n x; xadd x 1 a b`;
+    sadd e a b; sadd e a; sunionstore f e; spop f 2; zadd z 1 a 2 b; zadd z 3 a; zadd z nx 4 a; zincrby z 1 a; zpopmin z; zrem z a; lpush n x; xadd x 1 a b
+    xadd x maxlen 2 2 a b; xadd x maxlen 2 3 a b; xadd none nomkstream maxlen 0 1 a b`;
   const results = [];
   for (const [writer, reader] of [["redis", "redis"], ["eu-1", "eu-2"]]) {
     const redis = await open(t, writer, "config set notify-keyspace-events KEA");

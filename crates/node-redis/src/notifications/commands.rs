@@ -7,23 +7,24 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 
-use atoll_core::types::mixed::{Batch, Call, Command};
+use atoll_core::types::mixed::{Batch, Call};
 
 use super::Event;
 use crate::popped::{End, Popped};
+use crate::probes::{integer, probe};
 
 /// The classes of these events.
 pub(crate) const CLASSES: &str = "g$lshztn";
 
 pub(crate) fn with_probes(batch: &Batch) -> Batch {
-    let command = Command::named(b"exists").expect("the command table has it");
     let mut probed = batch.clone();
     for call in std::mem::take(&mut probed.calls) {
-        let probes = Vec::from_iter(probed_keys(&call).map(|key| Call {
-            command,
-            arguments: vec![key.clone()],
-            seed: 0,
-        }));
+        let length = stream_of(&call).map(|key| probe("xlen", key, 0));
+        let probes = Vec::from_iter(
+            probed_keys(&call)
+                .map(|key| probe("exists", key, 0))
+                .chain(length),
+        );
         probed.calls.extend_from_slice(&probes);
         probed.calls.push(call);
         probed.calls.extend(probes);
@@ -36,22 +37,32 @@ pub(crate) fn split(batch: &Batch, probed_replies: Vec<Bytes>) -> (Vec<Bytes>, V
     let (mut rest, mut replies, mut events) = (probed_replies.into_iter(), Vec::new(), Vec::new());
     for call in &batch.calls {
         let before = existing(call, &mut rest);
+        let old_length = stream_of(call).and_then(|_| integer(&rest.next()?));
         let Some(reply) = rest.next() else {
             break;
         };
         let after = existing(call, &mut rest);
+        let new_length = stream_of(call).and_then(|_| integer(&rest.next()?));
         if call.writes() && !reply.starts_with(b"-") {
             Outcome {
                 call,
                 reply: &reply,
                 before,
                 after,
+                has_trimmed: old_length.is_some() && new_length <= old_length,
             }
             .report(&mut events);
         }
         replies.push(reply);
     }
     (replies, events)
+}
+
+/// The key of an `XADD`.
+fn stream_of(call: &Call) -> Option<&Bytes> {
+    call.arguments
+        .first()
+        .filter(|_| call.command.name == "xadd")
 }
 
 fn probed_keys(call: &Call) -> impl Iterator<Item = &Bytes> {
@@ -71,6 +82,8 @@ struct Outcome<'a> {
     reply: &'a Bytes,
     before: BTreeSet<&'a [u8]>,
     after: BTreeSet<&'a [u8]>,
+    /// Whether an `XADD` has not made its stream longer.
+    has_trimmed: bool,
 }
 
 impl Outcome<'_> {
@@ -123,6 +136,9 @@ impl Outcome<'_> {
             (command, [key, ..]) => {
                 if let Some((class, name)) = self.of_first_key(key) {
                     emit(class, name, key);
+                    if self.has_trimmed {
+                        emit('t', "xtrim", key);
+                    }
                     if command.ends_with("setex")
                         || (command == "set" && self.has_option(2, &["ex", "px", "exat", "pxat"]))
                     {

@@ -1,17 +1,17 @@
 //! Reports keys when readers start to hide them. Garbage collection would be too late, and stops during a partition.
 //!
-//! The expiry index is scanned twice: just behind the clock, and seconds later for keys that replicated after they had expired.
+//! The expiry index is scanned just behind the clock. That misses keys that are overwritten at once, or replicate late, so the scanner also
+//! remembers the keys that are about to expire, and follows the log.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
-use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
 
 use atoll_core::state::SlotName;
 use atoll_core::types::mixed::names;
-use atoll_node_data::DataError;
+use atoll_node_data::{DataError, RootWrite};
 
 use super::Event;
 use crate::Redis;
@@ -19,16 +19,29 @@ use crate::Redis;
 const SCAN_EVERY: Duration = Duration::from_millis(100);
 /// Gives a renewal that was accepted just before the expiry the time to commit.
 const DELAY_MS: u64 = 100;
-/// Below the ten seconds after which garbage collection starts.
-const SECOND_SCAN_DELAY_MS: u64 = 5000;
-/// After a larger burst, the second scan is skipped.
-const REPORTED_MAX: usize = 200_000;
+const LOOKAHEAD_MS: u64 = 1000;
+const UPCOMING_MAX: usize = 10_000;
+const REPORTED_MAX: usize = 100_000;
 
+#[derive(Default)]
 struct Scanner {
-    /// The times that only the first scan has passed.
-    pending_ms: Range<u64>,
-    /// The times and key hashes of events that a scan can find again.
+    /// Where the scan behind the clock continues, and where the scan ahead of it does.
+    scanned_ms: u64,
+    horizon_ms: u64,
+    /// The last arrival index that was read.
+    position: u64,
+    upcoming: BTreeMap<SlotName, Upcoming>,
+    /// The times and key hashes of all events from `remembered_ms` on.
     reported: BTreeSet<(u64, u64)>,
+    remembered_ms: u64,
+}
+
+struct Upcoming {
+    at_ms: u64,
+    /// A checked key stays for one more round, because the state can be ahead of the log's reader.
+    is_checked: bool,
+    /// A later expiry that the check found. The index has only the earliest lifetime of a key.
+    then_ms: Option<u64>,
 }
 
 /// Never returns.
@@ -44,8 +57,11 @@ pub(crate) async fn watch(redis: &Redis) {
         // The first subscriber came during the pause.
         let start_ms = end_ms.saturating_sub(DELAY_MS);
         let scanner = scanner.get_or_insert_with(|| Scanner {
-            pending_ms: start_ms..start_ms,
-            reported: BTreeSet::new(),
+            scanned_ms: start_ms,
+            horizon_ms: start_ms,
+            remembered_ms: start_ms,
+            position: last_arrival(redis),
+            ..Scanner::default()
         });
         if let Err(error) = Box::pin(scanner.advance(redis, end_ms)).await {
             tracing::debug!(%error, "cannot scan for expired keys; retrying");
@@ -55,63 +71,143 @@ pub(crate) async fn watch(redis: &Redis) {
 
 impl Scanner {
     async fn advance(&mut self, redis: &Redis, end_ms: u64) -> Result<(), DataError> {
-        self.scan(redis, self.pending_ms.end..end_ms).await?;
-        // A corrected clock moves both scans back.
-        self.pending_ms = self.pending_ms.start.min(end_ms)..end_ms;
-        if self.reported.len() >= REPORTED_MAX {
-            self.pending_ms.start = end_ms;
+        let data = &redis.data;
+        // A corrected clock moves the scans back.
+        self.remembered_ms = self.remembered_ms.min(end_ms);
+        let (ahead_ms, mut cursor) = (self.horizon_ms..end_ms + LOOKAHEAD_MS, Vec::new());
+        while self.upcoming.len() < UPCOMING_MAX {
+            let page = data.expiring_keys(ahead_ms.clone(), &mut cursor).await?;
+            if page.is_empty() {
+                break;
+            }
+            for (at_ms, root) in page {
+                if !self.upcoming.contains_key(&root) {
+                    self.remember(at_ms, root);
+                }
+            }
         }
-        let settled_ms = end_ms
-            .saturating_sub(SECOND_SCAN_DELAY_MS)
-            .max(self.pending_ms.start);
-        self.scan(redis, self.pending_ms.start..settled_ms).await?;
-        self.pending_ms.start = settled_ms;
-        self.reported = self.reported.split_off(&(settled_ms, 0));
+        self.horizon_ms = ahead_ms.end;
+        self.follow_log(redis).await?;
+
+        self.upcoming.retain(|_, one| {
+            if let Some(at_ms) = one.then_ms.take() {
+                (one.at_ms, one.is_checked) = (at_ms, false);
+            }
+            !one.is_checked
+        });
+        let due = Vec::from_iter(
+            self.upcoming
+                .iter()
+                .filter(|(_, one)| (self.remembered_ms..end_ms).contains(&one.at_ms))
+                .map(|(root, one)| (one.at_ms, root.clone())),
+        );
+        self.check(redis, due, end_ms).await?;
+        for one in self.upcoming.values_mut() {
+            one.is_checked = one.at_ms < end_ms;
+        }
+        cursor.clear();
+        loop {
+            let page = data
+                .expiring_keys(self.scanned_ms..end_ms, &mut cursor)
+                .await?;
+            if page.is_empty() {
+                self.scanned_ms = end_ms;
+                return Ok(());
+            }
+            self.check(redis, page, end_ms).await?;
+        }
+    }
+
+    async fn follow_log(&mut self, redis: &Redis) -> Result<(), DataError> {
+        let end = last_arrival(redis);
+        self.position = self.position.min(end);
+        while self.position < end {
+            let (writes, last) = redis.data.root_writes(self.position).await?;
+            self.position = last.unwrap_or(end);
+            for RootWrite {
+                root,
+                written_ms,
+                removes,
+                expires_ms,
+            } in writes
+            {
+                if let Some(Upcoming { at_ms, .. }) = self.upcoming.remove(&root)
+                    && removes
+                    && (self.remembered_ms..=written_ms).contains(&at_ms)
+                {
+                    self.report(redis, at_ms, &root);
+                }
+                if let Some(at_ms) = expires_ms.filter(|at_ms| *at_ms < self.horizon_ms) {
+                    self.remember(at_ms, root);
+                }
+            }
+        }
         Ok(())
     }
 
-    async fn scan(&mut self, redis: &Redis, times_ms: Range<u64>) -> Result<(), DataError> {
-        let (data, mut cursor) = (&redis.data, Vec::new());
-        if times_ms.is_empty()
-            || data
-                .expiring_keys(times_ms.clone(), &mut Vec::new())
-                .await?
-                .is_empty()
-        {
+    /// Reports those keys that have expired before `end_ms`.
+    async fn check(
+        &mut self,
+        redis: &Redis,
+        keys: Vec<(u64, SlotName)>,
+        end_ms: u64,
+    ) -> Result<(), DataError> {
+        if keys.is_empty() {
             return Ok(());
         }
         // A lagging follower may lack a renewal.
-        Box::pin(data.catch_up()).await?;
-        loop {
-            let page = data.expiring_keys(times_ms.clone(), &mut cursor).await?;
-            if page.is_empty() {
-                return Ok(());
-            }
-            for (at_ms, root) in data.fully_expired(page).await? {
-                let id = (
-                    at_ms,
-                    BuildHasherDefault::<DefaultHasher>::default().hash_one(&root),
-                );
-                let Some((database, key)) = redis
-                    .name_of(&root)
-                    .filter(|_| !self.reported.contains(&id))
-                else {
-                    continue;
-                };
-                if self.reported.len() < REPORTED_MAX {
-                    self.reported.insert(id);
-                }
-                let event = Event {
-                    class: 'x',
-                    name: "expired",
-                    key,
-                };
-                for message in event.messages(redis.notifications.enabled(), database) {
-                    redis.channels.deliver(data, &message, false);
-                }
+        Box::pin(redis.data.catch_up()).await?;
+        for (at_ms, root) in redis.data.current_expiries(keys).await? {
+            if at_ms < end_ms {
+                self.report(redis, at_ms, &root);
+            } else if let Some(one) = self.upcoming.get_mut(&root) {
+                one.then_ms = Some(at_ms);
+            } else {
+                self.remember(at_ms, root);
             }
         }
+        Ok(())
     }
+
+    fn remember(&mut self, at_ms: u64, root: SlotName) {
+        if self.upcoming.len() < UPCOMING_MAX {
+            self.upcoming.insert(
+                root,
+                Upcoming {
+                    at_ms,
+                    is_checked: false,
+                    then_ms: None,
+                },
+            );
+        }
+    }
+
+    fn report(&mut self, redis: &Redis, at_ms: u64, root: &SlotName) {
+        let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(root);
+        let Some((database, key)) = redis
+            .name_of(root)
+            .filter(|_| self.reported.insert((at_ms, hash)))
+        else {
+            return;
+        };
+        if self.reported.len() > REPORTED_MAX
+            && let Some((oldest_ms, _)) = self.reported.pop_first()
+        {
+            self.remembered_ms = self.remembered_ms.max(oldest_ms + 1);
+        }
+        let event = Event {
+            class: 'x',
+            name: "expired",
+            key,
+        };
+        for message in event.messages(redis.notifications.enabled(), database) {
+            redis.channels.deliver(&redis.data, &message, false);
+        }
+    }
+}
+
+fn last_arrival(redis: &Redis) -> u64 {
+    *redis.data.arrivals().borrow()
 }
 
 impl Redis {

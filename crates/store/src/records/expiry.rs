@@ -126,11 +126,14 @@ pub fn page(
     Ok(keys)
 }
 
-/// Whether a whole key has expired at `at_ms`. A record can also stand for an earlier lifetime of a live key.
+/// When a whole key expires. A record can also stand for an earlier lifetime of a live key.
 ///
 /// # Errors
 /// When the root slot cannot be read.
-pub fn ends_key(read: &dyn Read, root: &SlotName, at_ms: u64) -> Result<bool, StoreError> {
-    let expires = crate::mixed::stored_slot(read, root)?.expires();
-    Ok(expires.is_some_and(|expires| expires.at <= at_ms))
+pub fn of_key(read: &dyn Read, root: &SlotName) -> Result<Option<u64>, StoreError> {
+    let mut slot = crate::mixed::stored_slot(read, root)?;
+    if let Some(outlived) = slot.outlived(u64::MAX) {
+        outlived.hide(&root.path, &mut slot);
+    }
+    Ok(slot.expires().map(|expires| expires.at))
 }

@@ -1,0 +1,20 @@
+//! Reads that the node adds to a client's batch, to learn what the replies do not say.
+
+use bytes::Bytes;
+
+use atoll_core::types::mixed::{Call, Command, numbers};
+
+pub(crate) fn probe(command: &str, key: &Bytes, seed: u64) -> Call {
+    Call {
+        command: Command::named(command.as_bytes()).expect("the command table has it"),
+        arguments: vec![key.clone()],
+        seed,
+    }
+}
+
+/// The value of an encoded reply, if that is a non-negative integer.
+pub(crate) fn integer(reply: &[u8]) -> Option<u64> {
+    numbers::integer(reply.strip_prefix(b":")?.trim_ascii_end())?
+        .try_into()
+        .ok()
+}
