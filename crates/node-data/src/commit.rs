@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use atoll_api::http::WriteConcern;
 use atoll_client::otlp;
-use atoll_core::intent::{Intent, Refusal};
+use atoll_core::intent::{Action, Intent, Refusal};
 use atoll_core::{Dot, RegionName, VersionVector};
 use atoll_store::{Request, Written};
 
@@ -76,9 +76,16 @@ impl Write {
         }
     }
 
+    /// Whether a repeat gets the first response. The replies to Redis commands are not stored.
+    pub(super) fn is_replayable(&self) -> bool {
+        let first = self.request.intents.first();
+        self.request.idempotency.is_some()
+            && !first.is_some_and(|one| matches!(one.action, Action::Redis(_)))
+    }
+
     /// Whether it may be sent again when its answer was lost.
     pub(super) fn can_be_repeated(&self) -> bool {
-        self.request.idempotency.is_some() || (self.request.only_checks() && self.script.is_none())
+        self.is_replayable() || (self.request.only_checks() && self.script.is_none())
     }
 }
 

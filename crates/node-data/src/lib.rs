@@ -12,6 +12,7 @@
 //! | [`elements`] | reads and changes parts of a Redis key for tools |
 //! | [`sizes`] | counts the keys and bytes of collections |
 //! | [`scripts`] | routes Redis scripts; [`key_locks`] orders them with other writes |
+//! | [`requeue`] | supports the undoing of Redis pops |
 //! | [`workers`] | runs users' code in other processes |
 //! | [`restore`] | writes an archive's keys back |
 //! | [`process`] | what a protocol needs of its node beside data |
@@ -64,6 +65,7 @@ mod new_conflicts;
 mod process;
 mod query_plan;
 mod read;
+pub mod requeue;
 pub mod restore;
 mod revisions;
 mod rights;

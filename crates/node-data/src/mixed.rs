@@ -1,7 +1,6 @@
 //! Redis' commands on keys. Those that write run in apply, the others on this node.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::sync::watch;
@@ -146,13 +145,13 @@ impl Data {
         .await
     }
 
-    /// Commits one entry, once the deciding leader has what was `seen`.
+    /// Commits one entry, once the deciding leader has what was `seen`. Only a batch that does nothing but pop or requeue has a `pop_id`.
     pub async fn write_batch(
         &self,
         batch: &Batch,
         script: Option<ScriptStep>,
         seen: VersionVector,
-        timeout: Option<Duration>,
+        pop_id: Option<u64>,
     ) -> Result<Written, DataError> {
         self.check_current(|data| data.check_batch(batch)).await?;
         let needed = batch.level();
@@ -164,7 +163,9 @@ impl Data {
         let mut write = Write::of(batch.intents());
         write.script = script;
         write.seen.extend((!seen.is_empty()).then_some(seen));
-        write.within = timeout.unwrap_or(write.within);
+        if let Some(id) = pop_id {
+            super::requeue::identify(&mut write.request, id);
+        }
         let intents = &write.request.intents;
         if intents
             .iter()

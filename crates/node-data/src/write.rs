@@ -90,7 +90,7 @@ impl Data {
             match attempt {
                 Ok(outcome) if !outcome.found_no_leader() => return Ok(outcome),
                 Ok(_) | Err(CallError::NotTaken) => {}
-                Err(CallError::Unanswered) if write.request.idempotency.is_some() => {
+                Err(CallError::Unanswered) if write.is_replayable() => {
                     may_stand = true;
                 }
                 Err(CallError::Unanswered) => break DataError::Unanswered,

@@ -13,7 +13,7 @@
 //! - `stall`: what a node does while its disk is stalled; `staleness`: guards against a start from an old copy of the disk
 //! - `access_replay`: whether a restarted node has reapplied its changes of users
 //! - `proposer` batches writes into commands, `write_error` says why not; `published`: what is known after each commit, with
-//!   its `waiters`, `rates`, `suspects` and `chunks`
+//!   its `waiters`, `rates`, `suspects`, `chunks` and `observer`
 #![allow(
     missing_docs,
     reason = "what is public here is for the other crates of a node"
@@ -34,6 +34,7 @@ mod log_store;
 pub mod member;
 mod message;
 pub mod network;
+pub mod observer;
 mod piggyback;
 mod progress;
 pub mod proposer;

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering, fence};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock, Weak};
 use std::time::Duration;
 
 use tokio::sync::{SetOnce, broadcast, watch};
@@ -21,6 +21,7 @@ use atoll_store::{Arrival, Catalog, Group, Outcome, Region};
 
 use crate::chunks::{self, BufferedChunks};
 use crate::crash_marker::CrashMarker;
+use crate::observer::ApplyObserver;
 use crate::rates::ConflictRates;
 use crate::suspects::{Range, Suspects};
 use crate::user_changes::UserChanges;
@@ -118,6 +119,7 @@ pub struct Published {
     pub pushes: Waiters<atoll_core::state::SlotName>,
     /// The expired keys that this region has garbage-collected since the node started.
     pub expired: AtomicU64,
+    pub observer: OnceLock<Weak<dyn ApplyObserver>>,
     pub chunks: BufferedChunks,
     pub suspects: Suspects,
     pub users: UserChanges,
@@ -153,6 +155,7 @@ impl Published {
             noticed: broadcast::Sender::new(NOTICES_MAX),
             waiters: Waiters::default(),
             pushes: Waiters::default(),
+            observer: OnceLock::new(),
             chunks: BufferedChunks::default(),
             suspects: Suspects::default(),
             users: UserChanges::default(),

@@ -149,6 +149,7 @@ impl StateMachine {
         {
             tracing::warn!(%error, "cannot record a change of users as committed; after a crash, authentication will need a quorum");
         }
+        crate::observer::notify(&self.published, &self.region, &commands, &applied);
         let outcomes = self.published.publish(&self.region, applied);
         let ended = UnixNanos::now();
         let mut outcomes = outcomes.into_iter();

@@ -124,6 +124,7 @@ impl Redis {
             port: config.listen.port(),
         });
         data.set_script_runner(Arc::<Redis>::downgrade(&redis));
+        data.set_apply_observer(Arc::<Redis>::downgrade(&redis));
         let connections = redis.connections.clone();
         data.metrics().add_observer(Arc::new(move |gauges| {
             gauges.redis_connections = connections.len() as u64;
@@ -143,6 +144,7 @@ impl Redis {
                 tokio::join!(
                     self.accept(listener, &places, &killed),
                     gossip::run(&self),
+                    Box::pin(requeue::undo::run(&self)),
                     notifications::expired::watch(&self)
                 )
             };

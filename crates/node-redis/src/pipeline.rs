@@ -2,7 +2,6 @@
 
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::time::Instant;
@@ -17,7 +16,7 @@ use crate::client::Client;
 use crate::connection::Connection;
 use crate::notifications::commands;
 use crate::refusals::{self, Answer, Refused};
-use crate::{popped, session};
+use crate::{popped, requeue, session};
 
 /// The replies to commands in a row. None if nothing was written, and each is to be tried alone.
 pub(crate) type Row = Answer<Vec<Bytes>>;
@@ -42,6 +41,7 @@ impl Connection {
         } else {
             span.within(pin!(self.client.run_row(&batch))).await
         };
+        self.client.conclude_pops(&batch, row.as_deref());
         let mut row = row.map(Vec::into_iter);
         for call in batch.calls {
             let name = call.command.name;
@@ -95,8 +95,11 @@ impl Client {
             return replies.map_err(|error| self.data.qualify(error));
         }
         let fed = self.redis.pops.fed_by(batch);
-        let written = Box::pin(self.write(batch, None, None)).await?;
+        let written = Box::pin(self.write_with_pops(batch)).await?;
         self.session.merge(&session::observed_by(&written));
+        if session::may_grant(batch) {
+            Box::pin(self.await_grant(&written)).await?;
+        }
         if !fed.is_empty() {
             Box::pin(self.redis.pops.served(&fed)).await;
         }
@@ -108,7 +111,7 @@ impl Client {
         &self,
         batch: &Batch,
         script: Option<ScriptStep>,
-        timeout: Option<Duration>,
+        pop_id: Option<u64>,
     ) -> Result<Written, DataError> {
         let enabled = self.redis.notifications.enabled();
         let probed = enabled
@@ -125,7 +128,7 @@ impl Client {
         let mut written =
             Box::pin(
                 self.data
-                    .write_batch(sent, script, self.remote_session(), timeout),
+                    .write_batch(sent, script, self.remote_session(), pop_id),
             )
             .await?;
         if probed.is_some() {
@@ -210,6 +213,10 @@ impl Client {
             self.data
                 .catch_up_with_consensus(&scope.database, None)
                 .await?;
+            if requeue::is_enabled(&self.data) {
+                // An unreachable home region must not fail the flush of other keys.
+                let _ = Box::pin(self.write(&requeue::flush_marker(scope), None, None)).await;
+            }
             let mut cursor = Some(Bytes::from("0"));
             while let Some(from) = cursor {
                 cursor = Some(self.delete_page(scope, from).await?).filter(|next| next != "0");

@@ -1,14 +1,14 @@
 //! What a pop has removed, according to its encoded reply.
 
+use std::collections::BTreeSet;
+
 use bytes::{Buf as _, Bytes};
 
 use atoll_core::types::mixed::{Call, numbers};
 
 use crate::refusals::lower;
 
-/// Moves an element back, unless somebody has taken it from the target.
-const MOVE_BACK: &str = "if redis.call('lrem', KEYS[2], ARGV[1], ARGV[3]) == 1 then redis.call(ARGV[2], KEYS[1], ARGV[3]) end";
-
+#[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Popped {
     pub(crate) key: Bytes,
     pub(crate) end: End,
@@ -92,34 +92,50 @@ impl Popped {
         })
     }
 
-    /// The command that puts the elements back in their order.
-    pub(crate) fn undo(self) -> Vec<Bytes> {
+    /// Copies its strings, which are slices of larger buffers. Returns their memory.
+    pub(crate) fn detach(&mut self) -> usize {
+        let (target, mut bytes) = (self.target.as_mut().map(|(name, _)| name), 0);
+        for word in self.values.iter_mut().chain([&mut self.key]).chain(target) {
+            *word = Bytes::copy_from_slice(word);
+            bytes += size_of::<Bytes>() + word.len();
+        }
+        bytes
+    }
+
+    /// Forgets these elements. Returns whether others remain.
+    pub(crate) fn exclude(&mut self, removed: &BTreeSet<&[u8]>) -> bool {
+        if self.values.iter().any(|value| removed.contains(&value[..])) {
+            let width = 1 + usize::from(matches!(self.end, End::Min | End::Max));
+            self.values = self
+                .values
+                .chunks(width)
+                .filter(|one| !removed.contains(&one[0][..]))
+                .flatten()
+                .cloned()
+                .collect();
+        }
+        !self.values.is_empty()
+    }
+
+    /// The commands that put the elements back in their order. Each runs only if the previous one had an effect.
+    pub(crate) fn undo(self) -> Vec<Vec<Bytes>> {
         let Popped {
             key,
             end,
             target,
             values,
         } = self;
-        let push = Bytes::from(end.push_command());
-        let mut words: Vec<Bytes> = match (target, end) {
-            (Some((target, at)), _) => {
-                let count = if at == End::Left { "1" } else { "-1" };
-                vec![
-                    "eval".into(),
-                    MOVE_BACK.into(),
-                    "2".into(),
-                    key,
-                    target,
-                    count.into(),
-                    push,
-                ]
-            }
-            (None, End::Min | End::Max) => vec![push, key, "nx".into()],
-            (None, End::Left | End::Right | End::Any) => vec![push, key],
-        };
+        let removal = target.map(|(target, at)| {
+            let count = if at == End::Left { "1" } else { "-1" };
+            vec!["lrem".into(), target, count.into(), values[0].clone()]
+        });
+        let mut push = vec![Bytes::from(end.push_command()), key];
+        if matches!(end, End::Min | End::Max) {
+            push.push("nx".into());
+        }
         // This also puts each score before its member.
-        words.extend(values.into_iter().rev());
-        words
+        push.extend(values.into_iter().rev());
+        removal.into_iter().chain([push]).collect()
     }
 }
 
@@ -165,7 +181,7 @@ mod tests {
             (
                 "blmove q t LEFT RIGHT 0",
                 "$1\r\na\r\n",
-                "eval SCRIPT 2 q t -1 lpush a",
+                "lrem t -1 a lpush q a",
             ),
             ("lpop q", "$-1\r\n", ""),
             ("lpop q", "-WRONGTYPE\r\n", ""),
@@ -175,8 +191,8 @@ mod tests {
             let words = Popped::of(&call, &Bytes::from(reply))
                 .map(Popped::undo)
                 .unwrap_or_default();
-            let line = String::from_utf8(words.join(&b' ')).unwrap();
-            assert_eq!(line.replace(MOVE_BACK, "SCRIPT"), expected);
+            let line = String::from_utf8(words.concat().join(&b' ')).unwrap();
+            assert_eq!(line, expected);
         }
     }
 }

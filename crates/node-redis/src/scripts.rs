@@ -100,9 +100,11 @@ impl Client {
         let mut finished = finished.ok_or(Refused::Close)?;
         let observed = crate::session::observed_by(&finished.written);
         self.session.merge(&observed);
+        let granted = Box::pin(self.await_grant(&finished.written)).await;
         for (_, message) in std::mem::take(&mut finished.messages) {
             self.publish(message, observed.clone()).await;
         }
+        granted?;
         if finished.written.entry.is_some() && !fed.is_empty() {
             Box::pin(self.redis.pops.served(&fed)).await;
         }

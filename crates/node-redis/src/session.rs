@@ -1,23 +1,27 @@
 //! Session guarantees of a connection, and `WAIT`.
 //!
-//! A home region or consensus can acknowledge a write before the write has replicated to this region.
+//! A home region or consensus can acknowledge a write before the write has replicated to this region. A connection then waits
+//! before its next command. A pool's other connections cannot, so a write that may grant a lock or a job waits before its reply.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use atoll_core::VersionVector;
-use atoll_core::types::mixed::{Call, Reply};
+use atoll_core::types::mixed::{Batch, Call, Reply};
 use atoll_node_data::DataError;
 use atoll_node_data::scripts::Written;
 
 use crate::blocking::deadline;
 use crate::client::Client;
 use crate::connection::Connection;
+use crate::popped::is_pop;
 use crate::refusals::{self, Answer};
 
 /// How long a command waits for its session, and one request of `WAIT` for other regions.
 const TIMEOUT: Duration = Duration::from_secs(5);
+/// After this, the client must assume that it has no lock.
+const GRANT_TIMEOUT: Duration = Duration::from_secs(20);
 const RETRY_AFTER: Duration = Duration::from_millis(50);
 
 /// A region that covers this vector has a write, and everything that the write has read.
@@ -28,7 +32,31 @@ pub(crate) fn observed_by(written: &Written) -> VersionVector {
     }
 }
 
+/// Whether the success of a batch without scripts can give the client a lock or a job.
+pub(crate) fn may_grant(batch: &Batch) -> bool {
+    let is_option =
+        |word: &bytes::Bytes| word.eq_ignore_ascii_case(b"nx") || word.eq_ignore_ascii_case(b"get");
+    !batch.watched.is_empty()
+        || batch.calls.iter().any(|call| match call.command.name {
+            "set" => call.arguments.iter().skip(2).any(is_option),
+            "getset" | "hsetnx" | "msetnx" | "renamenx" | "setnx" => true,
+            _ => is_pop(call),
+        })
+}
+
 impl Client {
+    /// Waits until every connection to this region can read a write.
+    pub(crate) async fn await_grant(&self, written: &Written) -> Result<(), DataError> {
+        if written
+            .entry
+            .is_none_or(|(dot, _)| dot.replica == self.data.replica())
+        {
+            return Ok(());
+        }
+        let reached = self.data.reach(&observed_by(written), GRANT_TIMEOUT).await;
+        reached.map_err(|_| DataError::Unanswered)
+    }
+
     /// The part of the session that the region's leader may lack.
     pub(crate) fn remote_session(&self) -> VersionVector {
         let own = self.data.replica();

@@ -160,7 +160,12 @@ impl Connection {
             .any(|call| call.command.effect == Effect::Script)
         {
             true => self.client.run_with_scripts(batch).await?,
-            false => self.client.run(&batch).await?,
+            false => {
+                // Undoing only the pops of a failed transaction would break its atomicity.
+                let replies = self.client.run(&batch).await?;
+                self.client.conclude_pops(&batch, Ok(&replies[..]));
+                replies
+            }
         };
         if replies.is_empty() {
             return Ok(Reply::NilArray.encoded(self.client.protocol));

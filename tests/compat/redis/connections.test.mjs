@@ -14,7 +14,7 @@ const AT_HOME = [{ name: "cache", type: "Mixed", writes: { at: "Home", home: { b
  * Two regions with a home in eu. While `network.drops` is set, requests between regions arrive, but responses do not.
  * @param {import("node:test").TestContext} t
  */
-async function regions(t, settings = {}) {
+async function regions(t, { names = ["eu", "us"], ...settings } = {}) {
   const network = { drops: false, sockets: /** @type {import("node:net").Socket[]} */ ([]) };
   const through = async (/** @type {string} */ server) => {
     const proxy = createServer((near) => {
@@ -26,7 +26,7 @@ async function regions(t, settings = {}) {
     await once(proxy.unref().listen(0, "127.0.0.1"), "listening");
     return `http://127.0.0.1:${proxy.address().port}`;
   };
-  const store = await nodes(["eu", "us"], { collections: AT_HOME, through, ...settings });
+  const store = await nodes(names, { collections: AT_HOME, through, ...settings });
   t.after(() => store.stop());
   return { store, network, eu: await store.client("eu"), us: await store.client("us") };
 }
@@ -55,6 +55,50 @@ test("a job returns to its queue if the home region's response is lost", async (
   assert.equal(await reply, CLOSED);
   await until("the job is back", async () => (await eu("llen active")) === 0);
   assert.deepEqual(await eu("lrange jobs 0 -1"), ["b", "c"]);
+});
+
+test("a lost pop respects later removals, and restores the TTL", async (t) => {
+  const { network, eu, us } = await regions(t);
+  await eu.pipeline(["rpush kept a", "expireat kept 9000000000", "rpush deleted a b", "rpush emptied a", "zadd cancelled 1 a"]);
+  await us("del none");
+  network.drops = true;
+  const replies = us.pipeline(["lpop kept", "lpop deleted", "incr other", "lpop emptied", "zpopmin cancelled"]);
+  await until("the pops have committed", async () => (await eu("exists cancelled")) === 0);
+  assert.deepEqual(await eu.pipeline(["del deleted emptied", "zrem cancelled a"]), [1, 0]);
+  for (const socket of network.sockets) socket.destroy();
+  network.drops = false;
+  assert.equal((await replies)[0], CLOSED);
+  // The first pop is undone last.
+  await until("the job is back", async () => (await eu("expiretime kept")) === 9e9);
+  assert.equal(await eu("exists deleted emptied cancelled"), 0);
+});
+
+test("a new leader requeues a pop of the old leader", async (t) => {
+  const home = ["eu", "eu-1", "eu-2"];
+  const { store, network, eu, us } = await regions(t, { names: [...home, "us"] });
+  await us("rpush jobs a b");
+  network.drops = true;
+  const reply = us("lpop jobs");
+  await until("the pop has committed", async () => (await eu("llen jobs")) === 1);
+  const leader = (await store.call("GET", "eu", "/v1/nodes")).nodes.find(({ role }) => role === "Leader").name;
+  await store.kill(leader);
+  for (const socket of network.sockets) socket.destroy();
+  network.drops = false;
+  assert.equal(await reply, CLOSED);
+  const survivor = await store.client(home.find((node) => node !== leader));
+  await until("the job is back", async () => String(await survivor("lrange jobs 0 -1")) === "a,b");
+});
+
+test("a lock is granted only when other connections can read it", async (t) => {
+  const { store, eu, us } = await regions(t, { failoverAfter: "60s" });
+  const [reader, writer] = [await store.client("us"), await store.client("us")];
+  await store.link("eu", "us", "pause");
+  const seen = us("set lock mine nx").then(() => reader("get lock"));
+  await until("the home region has the lock", async () => (await eu("exists lock")) === 1);
+  // A later plain write stops waiting for replication.
+  assert.equal(await writer("set plain 1"), "+OK");
+  await store.link("eu", "us", "resume");
+  assert.equal(await seen, "mine");
 });
 
 test("only the connection that has seen newer data waits for a lagging region", async (t) => {

@@ -67,9 +67,6 @@ impl ScriptRunner for Redis {
         is_routed: bool,
     ) -> BoxFuture<'static, Result<Written, DataError>> {
         let client = Client::remote(self, data, &batch.scope);
-        if batch.calls.iter().all(crate::popped::is_pop) {
-            return Box::pin(client.serve_pops(batch));
-        }
         let mut request = Request::new(client, batch);
         request.start_by = Some(start_by);
         request.may_forward &= !is_routed;
