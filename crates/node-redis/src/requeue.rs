@@ -82,7 +82,9 @@ impl Connection {
             }
         };
         drop(popping);
-        if closed_after.is_none_or(|after| after < GIVES_UP_AFTER && !blocks(batch)) {
+        if closed_after.is_none_or(|after| after < GIVES_UP_AFTER && !blocks(batch))
+            || !is_enabled(&self.client.data)
+        {
             return Ok(replies);
         }
         Err(Refused::Close)
