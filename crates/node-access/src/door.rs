@@ -63,6 +63,8 @@ pub struct Guest {
 #[derive(Clone, Default)]
 pub struct Arrival {
     pub from: Option<IpAddr>,
+    /// The source port, if `from` is known.
+    pub port: u16,
     pub is_by_tls: bool,
     /// Who a client's certificate says it is, and when that ends, in seconds since 1970.
     pub certified: Option<(Actor, Option<i64>)>,
@@ -76,6 +78,7 @@ impl Arrival {
         };
         Arrival {
             from: from.map(|address| address.ip().to_canonical()),
+            port: from.map_or(0, |address| address.port()),
             ..Arrival::default()
         }
     }

@@ -1,5 +1,6 @@
 //! Who is at the other end, and what they have chosen.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -318,7 +319,10 @@ impl Client {
                     user,
                 ) = (&self.names, self.user());
                 let user = user.as_deref().unwrap_or("default");
-                return Ok(format!("id={} name={own} db={} user={user} resp={} lib-name={library} lib-ver={version}\n", self.id, self.database, self.version()).into());
+                let address = self.arrival.from.map_or_else(String::new, |ip| {
+                    SocketAddr::new(ip, self.arrival.port).to_string()
+                });
+                return Ok(format!("id={} addr={address} name={own} db={} user={user} resp={} lib-name={library} lib-ver={version}\n", self.id, self.database, self.version()).into());
             }
             ("setname", [said]) => self.names.own = name(said)?,
             ("setinfo", [what, said]) if lower(what) == "lib-name" => {

@@ -140,3 +140,10 @@ test("advice names only the lists from which several regions pop", async (t) => 
   await store.settle();
   assert.match(await store.atoll("eu", "advise"), /up to 2\. Several regions pop from "jobs", so/);
 });
+
+test("CLIENT INFO has the client's address, which RQ shows for each worker", async (t) => {
+  const store = await nodes();
+  t.after(() => store.stop());
+  const redis = await store.client();
+  assert.equal(/ addr=(\S+) /.exec(await redis("client info"))?.[1], `127.0.0.1:${redis.socket.localPort}`);
+});
