@@ -4,7 +4,7 @@
 .DEFAULT_GOAL := help
 .PHONY: help setup env print-bin build demo check test test-programs lane-waits lane-computes clients sim torture
 .PHONY: verify fix crds bench image release pictures e2e e2e-chart e2e-kind e2e-short mixed proxies residency telemetry-test
-.PHONY: memory-test memory-bench test-tools stress coverage docs nightly nightly-clients nightly-keycloak nightly-sim nightly-e2e
+.PHONY: memory-test memory-bench test-tools stress coverage docs nightly nightly-clients nightly-frameworks nightly-keycloak nightly-sim nightly-e2e
 
 # All targets share one build directory outside the tree, keyed by the compiler. Dev builds link conda-forge's RocksDB and jemalloc
 # if those are the versions of Cargo.lock. That needs linker flags, so such builds have their own directory. The libraries are
@@ -115,7 +115,7 @@ lane-computes:
 	nice -n 19 "$(CARGO_TARGET_DIR)/debug/atoll-sim" --whole --scenario features || failed=1; \
 	exit $$failed
 
-clients: build ## run the black-box tests in tests/; ONLY=couchdb|couchdb-sdks|yjs|redis|openapi|access|changes|console|majority|sdk HISTORIES=…
+clients: build ## run the black-box tests in tests/; ONLY=couchdb|couchdb-sdks|yjs|redis|redis-frameworks|openapi|access|changes|console|majority|sdk HISTORIES=…
 	@tests/support/run "$(CARGO_TARGET_DIR)/debug/atoll" $(ONLY)
 
 sim: setup ## simulate N=… schedules, or replay one with SEED=…
@@ -266,7 +266,7 @@ memory-bench: setup ## run memory-test on a release build, to measure peak memor
 	@python3 e2e/memory/run.py "$(CARGO_TARGET_DIR)/release/atoll" $(if $(CGROUP),--cgroup "$(CGROUP)") $(MEMORY_ARGS)
 
 # One target at a time, because each needs the whole machine. A failure does not stop the others.
-NIGHTLY := mixed residency memory-test torture telemetry-test nightly-clients nightly-keycloak nightly-sim e2e-chart nightly-e2e
+NIGHTLY := mixed residency memory-test torture telemetry-test nightly-clients nightly-frameworks nightly-keycloak nightly-sim e2e-chart nightly-e2e
 nightly: ## run the slow tests: upgrades, torture, telemetry, long client tests, new simulation seeds, all end-to-end tests; NIGHTLY="target …" CLUSTER=kind
 	@failed=; \
 	for target in $(NIGHTLY); do $(MAKE) --no-print-directory $$target MINUTES=$(or $(MINUTES),15) || failed="$$failed $$target"; done; \
@@ -276,6 +276,10 @@ nightly: ## run the slow tests: upgrades, torture, telemetry, long client tests,
 nightly-clients:
 	HISTORIES=200 REQUESTS=1500 COMMANDS=20000 REMOVALS=100 $(MAKE) --no-print-directory clients ONLY="changes couchdb yjs redis access"
 	node tests/sdk/installation.mjs
+
+# Needs Go, Maven, and Java 17 or newer.
+nightly-frameworks:
+	FRAMEWORKS="$(or $(FRAMEWORKS),all)" $(MAKE) --no-print-directory clients ONLY=redis-frameworks
 
 # Needs Maven, and Java 21 or newer.
 nightly-keycloak: build
