@@ -119,10 +119,14 @@ pub(crate) fn check(overview: &Overview) -> Result<(), Failure> {
         } else {
             "the store is unhealthy"
         };
+        let missing = match diagnosis::unexplained(overview).as_slice() {
+            [] => String::new(),
+            silent => format!("; {}", missing_responses(silent)),
+        };
+        let (name, subject) = (&first.name, &first.subject);
         return Err(
-            Failure::new(format!("{state}: {} {}{more}", first.name, first.subject)).help(format!(
-                "run `atoll doctor explain {}` to read the runbook",
-                first.name
+            Failure::new(format!("{state}: {name} {subject}{more}{missing}")).help(format!(
+                "run `atoll doctor explain {name}` to read the runbook"
             )),
         );
     }
@@ -133,9 +137,10 @@ pub(crate) fn check(overview: &Overview) -> Result<(), Failure> {
 pub(crate) fn check_answers(overview: &Overview) -> Result<(), Failure> {
     match diagnosis::unreported(overview).as_slice() {
         [] => Ok(()),
-        silent => Err(Failure::new(format!(
-            "missing or incomplete response from {}",
-            silent.join(", ")
-        ))),
+        silent => Err(Failure::new(missing_responses(silent))),
     }
+}
+
+fn missing_responses(names: &[String]) -> String {
+    format!("missing or incomplete response from {}", names.join(", "))
 }

@@ -1,6 +1,7 @@
 //! `atoll doctor`: what is wrong with a store, worst first, and what to do.
 
 use atoll_api::diagnosis;
+use atoll_api::http::Overview;
 use atoll_console::runbooks;
 use clap::{Args, Subcommand};
 
@@ -47,7 +48,11 @@ impl DoctorCommand {
                         overview.regions.len()
                     )
                 }
-                _ => findings::text(found),
+                _ => {
+                    let mut parts = vec![findings::text(found)];
+                    parts.extend(dead_addresses(&overview));
+                    parts.join("\n\n")
+                }
             }
         })?;
         if target.format() == output::Format::Table {
@@ -55,6 +60,16 @@ impl DoctorCommand {
         }
         overview::check(&overview)
     }
+}
+
+/// One line for each address that did not respond and that no finding names.
+fn dead_addresses(overview: &Overview) -> Vec<String> {
+    let unexplained = diagnosis::unexplained(overview);
+    let regions = overview.regions.iter();
+    regions
+        .filter(|region| diagnosis::is_unidentified(region) && unexplained.contains(&region.region))
+        .filter_map(|region| Some(format!("✗ {}: {}", region.server, region.error.as_ref()?)))
+        .collect()
 }
 
 fn explain(name: &str) -> Result<(), Failure> {

@@ -19,6 +19,11 @@ async fn one_dead_node_of_three_is_named_and_two_are_a_lost_majority() {
     doctor.finds_nothing().await;
     region.nodes[2].kill();
     doctor.finds("NodeDown eu-2").await;
+    let (output, dead) = (doctor.run(&["doctor"]).await, region.nodes[2].url());
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    assert!(stdout.contains(&format!("✗ {dead}")), "{stdout}");
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(stderr.contains(&dead), "{stderr}");
     region.nodes[1].kill();
     doctor.finds("LeaderMissing eu").await;
     region.nodes[1].start();
