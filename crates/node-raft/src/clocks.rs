@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use prost::Message;
 
-use atoll_core::Level;
+use atoll_core::{Dot, Entry, Level, Timestamp, wire};
 use atoll_node_host::clock::Clock;
 use atoll_replication::Now;
 use atoll_store::engine::Engine;
+use atoll_store::log::LogReader;
 use atoll_store::raft_log::{RaftLog, RaftLogError};
 
 use crate::published::Published;
@@ -47,17 +48,20 @@ impl NodeClocks {
     ) -> Result<Self, RaftLogError> {
         let log = RaftLog::open(Arc::clone(engine))?;
         let provisional_ms = log.provisional_floor()?;
-        // The log's time serves only right after an upgrade or the first contact with a peer, because writes with an unconfirmed clock advance it.
-        let has_peers = published.catalog().regions.present().count() > 1;
-        let is_upgraded = (Level::EXPIRY..Level::TENTH).contains(&published.catalog().level);
-        let logged_ms =
-            (has_peers || is_upgraded).then(|| published.time().millis().min(clock.wall_ms()));
-        if let Some(passed_ms) = restored_floor(log.clock_floor()?, logged_ms, provisional_ms) {
+        let restored_ms = log.clock_floor()?.or_else(|| {
+            let (announced, level) = (announcements(engine, published), published.catalog().level);
+            derived_floor(provisional_ms, &announced, level, published.time())
+                .map(|ms| ms.min(clock.wall_ms()))
+        });
+        if let Some(passed_ms) = restored_ms {
             clock.with_floor(|floor, now| floor.raise(passed_ms, now));
         } else {
-            clock.with_floor(|floor, now| {
-                floor.set_provisional(provisional_ms.unwrap_or(now.wall_ms), now);
-            });
+            let ms = provisional_ms.unwrap_or_else(|| clock.wall_ms());
+            clock.with_floor(|floor, now| floor.set_provisional(ms, now));
+            // The record precedes every Raft entry of this process, so the next start is not mistaken for an upgrade.
+            if provisional_ms.is_none() && engine.writable().is_ok() {
+                log.save_provisional_floor(ms)?;
+            }
         }
         Ok(NodeClocks {
             clock,
@@ -122,31 +126,136 @@ impl NodeClocks {
     }
 }
 
-/// Without any floor, expired keys would stay unwritable for a whole partition, so the log's time replaces a missing one.
-/// The provisional floor caps it, which excludes timestamps from an earlier restart with a wrong clock.
-fn restored_floor(
-    saved_ms: Option<u64>,
-    logged_ms: Option<u64>,
+/// Each member's own clock at its first entry. `None` if the log does not show it.
+fn announcements(engine: &Arc<dyn Engine>, published: &Published) -> Vec<Option<Timestamp>> {
+    let (log, catalog) = (LogReader::new(Arc::clone(engine)), published.catalog());
+    let times = catalog.regions.present().map(|member| {
+        let arrival = log.entry(Dot::new(member.replica, 1)).ok()??;
+        origin_clock(&wire::decode_entry(&arrival.frame).ok()?)
+    });
+    times.collect()
+}
+
+/// An entry's time can come from its dependencies. The first level does not record the origin's clock in that case.
+fn origin_clock(entry: &Entry) -> Option<Timestamp> {
+    let is_known = entry.level >= Level::SECOND || entry.dependencies.is_empty();
+    is_known.then_some(entry.written.unwrap_or(entry.time))
+}
+
+/// Replaces a floor that was never saved. `announced` comes from [`announcements`].
+fn derived_floor(
     provisional_ms: Option<u64>,
+    announced: &[Option<Timestamp>],
+    level: Level,
+    logged: Timestamp,
 ) -> Option<u64> {
-    let cap_ms = provisional_ms.unwrap_or(u64::MAX);
-    saved_ms.or(logged_ms.map(|ms| ms.min(cap_ms)))
+    let has_peers = announced.len() > 1;
+    let Some(provisional_ms) = provisional_ms else {
+        // Earlier releases saved neither record, so an upgraded node has only the log's time.
+        let is_upgraded = has_peers || (Level::EXPIRY..Level::TENTH).contains(&level);
+        return is_upgraded.then(|| logged.millis());
+    };
+    // An unconfirmed clock has advanced the log's time. The earliest announcement has passed unless every member's clock was ahead.
+    let earliest = announced.iter().copied().min().flatten()?;
+    has_peers.then(|| earliest.millis().min(provisional_ms))
 }
 
 #[cfg(test)]
 mod tests {
+    use atoll_core::{ReplicaId, StoreId, VersionVector};
+    use atoll_node_host::telemetry::Metrics;
+    use atoll_store::engine::MemoryEngine;
+    use atoll_store::{Identity, Region};
+
     use super::*;
 
+    const NOW_MS: u64 = 1_800_000_000_000;
+    const HOUR_MS: i64 = 3_600_000;
+
+    fn new_disk() -> Arc<dyn Engine> {
+        let engine: Arc<dyn Engine> = Arc::new(MemoryEngine::new());
+        let identity = Identity {
+            store: StoreId(1),
+            region: "eu".parse().unwrap(),
+            replica: ReplicaId(1),
+        };
+        Region::form(&*engine, &identity).unwrap();
+        engine
+    }
+
+    fn start(engine: &Arc<dyn Engine>, shift_ms: i64) -> NodeClocks {
+        let region = Region::open(Arc::clone(engine)).unwrap().unwrap();
+        let published = Published::new(&region, Arc::new(Metrics::off()));
+        let clock = Clock::new(|| NOW_MS, shift_ms, Duration::from_millis(500));
+        NodeClocks::open(engine, clock, &published).unwrap()
+    }
+
+    fn floors(clocks: &NodeClocks) -> (Option<u64>, Option<u64>) {
+        let note = clocks.note();
+        (note.floor_ms, note.provisional_ms)
+    }
+
     #[test]
-    fn a_provisional_floor_only_caps_the_time_of_the_log() {
-        for (saved, logged, provisional, expected) in [
-            (None, Some(5), None, Some(5)),
-            (None, Some(5), Some(3), Some(3)),
-            (None, Some(5), Some(9), Some(5)),
-            (None, None, Some(3), None),
-            (Some(7), Some(5), Some(3), Some(7)),
+    fn a_time_that_a_peer_inherited_is_not_taken_for_its_clock() {
+        let (ahead, now) = (Timestamp::from_millis(80), Timestamp::from_millis(5));
+        let applied = VersionVector::from_iter([(ReplicaId(1), 1)]);
+        for (level, expected) in [(Level::FIRST, None), (Level::SECOND, Some(now))] {
+            let entry = Entry::next(ReplicaId(2), &applied, ahead, now, level);
+            assert_eq!(origin_clock(&entry), expected);
+        }
+    }
+
+    #[test]
+    fn a_new_region_derives_no_floor_from_its_own_clock_alone() {
+        let at = |ms| Some(Timestamp::from_millis(ms));
+        for (case, provisional, announced, expected) in [
+            ("created ahead", Some(90), vec![at(80), at(5)], Some(5)),
+            ("peer is ahead", Some(9), vec![at(5), at(80)], Some(5)),
+            ("clock corrected", Some(9), vec![at(70), at(80)], Some(9)),
+            ("peer not announced", Some(90), vec![at(80), None], None),
+            ("no peer yet", Some(90), vec![at(80)], None),
+            ("upgraded", None, vec![at(1), at(2)], Some(85)),
+            ("upgraded alone", None, vec![at(1)], Some(85)),
         ] {
-            assert_eq!(restored_floor(saved, logged, provisional), expected);
+            let logged = Timestamp::from_millis(85);
+            let derived = derived_floor(provisional, &announced, Level::EXPIRY, logged);
+            assert_eq!(derived, expected, "{case}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_first_start_saves_the_provisional_floor() {
+        let disk = new_disk();
+        for shift_ms in [0, HOUR_MS] {
+            assert_eq!(floors(&start(&disk, shift_ms)), (None, Some(NOW_MS)));
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_follower_keeps_the_provisional_floor_of_its_leader_until_there_is_a_floor() {
+        let (leader, disk) = (start(&new_disk(), 0), new_disk());
+        let sent = leader.note().encode_to_vec();
+        let provisional = ClockNote::decode(sent.as_slice()).unwrap();
+        let follower = start(&disk, HOUR_MS);
+        follower.on_leader_note(provisional);
+        follower.save_floor().unwrap();
+
+        let follower = start(&disk, HOUR_MS);
+        assert_eq!(floors(&follower), (None, Some(NOW_MS)));
+        assert_eq!(follower.clock.estimate().discardable_ms(), 0);
+        // As the next leader, it finds the gap to its own clock.
+        follower
+            .clock
+            .with_floor(|floor, now| floor.observe_alone(true, now));
+        assert_eq!(follower.clock.estimate().discardable_ms(), NOW_MS);
+
+        let peer_ms = NOW_MS - 5000;
+        leader
+            .clock
+            .with_floor(|floor, now| floor.observe(&[peer_ms], now));
+        for note in [leader.note(), provisional] {
+            follower.on_leader_note(note);
+            assert_eq!(floors(&follower), (Some(peer_ms), None));
         }
     }
 }
