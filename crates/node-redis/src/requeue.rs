@@ -157,7 +157,7 @@ impl Client {
             }
             match row.map(|replies| Popped::of(call, replies.get(position)?)) {
                 Ok(Some(_)) => {
-                    requeue.confirm(call.seed, self.data.has_homes_for(&batch.scope, call))
+                    requeue.confirm(call.seed, self.data.has_homes_for(&batch.scope, call));
                 }
                 Ok(None) | Err(Refused::Error(_)) => {}
                 Err(Refused::Close) => {

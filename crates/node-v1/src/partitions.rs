@@ -39,7 +39,8 @@ pub(super) async fn isolate(http: V1, Path(region): Path<String>, request: Reque
     let links = links_of(&http, &region)?;
     let mut isolated = http.0.partitions.lock();
     for link in links {
-        http.node().set_link_paused(&link, true);
+        // A source without an address is skipped: this region cannot pull from it.
+        let _ = http.node().set_link_paused(&link, true);
     }
     isolated.insert(region);
     respond(&isolated)
@@ -52,7 +53,7 @@ pub(super) async fn heal(http: V1, Path(region): Path<String>, request: Request)
     isolated.remove(&region);
     for link in links {
         if link.split(':').all(|end| !isolated.contains(end)) {
-            http.node().set_link_paused(&link, false);
+            let _ = http.node().set_link_paused(&link, false);
         }
     }
     respond(&isolated)

@@ -5,7 +5,7 @@ use std::ops::{Bound, ControlFlow};
 use bytes::Bytes;
 
 use atoll_core::content::Content;
-use atoll_core::state::{ConflictId, LedgerRow, ReadState, SlotName};
+use atoll_core::state::{ConflictId, LedgerRow, ReadState};
 use atoll_core::view::{self, Lens};
 use atoll_core::{CollectionName, Key, Path, Slot, Timestamp, expiry, types};
 

@@ -80,7 +80,7 @@ impl<S: ReadState> Keyed<'_, S> {
         };
         let mut has_rest = outlived.leaves_data(path, self.slot(path)?);
         self.each_below(path, &mut |path, slot| {
-            has_rest |= outlived.leaves_data(&path, slot)
+            has_rest |= outlived.leaves_data(&path, slot);
         })?;
         Ok(!has_rest)
     }

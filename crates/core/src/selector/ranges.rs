@@ -76,10 +76,9 @@ impl Filter {
 
 impl Default for IndexRanges {
     fn default() -> Self {
-        IndexRanges {
-            is_bounded: false,
-            ..IndexRanges::with_prefix(b"")
-        }
+        let mut whole = IndexRanges::with_prefix(b"");
+        whole.is_bounded = false;
+        whole
     }
 }
 

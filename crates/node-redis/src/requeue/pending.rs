@@ -66,7 +66,7 @@ impl ApplyObserver for Redis {
             };
         }
         group.visit_writes(|request, written| {
-            pending.note_write(request, written, self.data.memory())
+            pending.note_write(request, written, self.data.memory());
         });
         for collection in group.dropped() {
             pending.clear(collection);

@@ -295,7 +295,7 @@ impl Inbound {
                     self.inbox.allow_speed_tests(link);
                 }
                 Input::Signal(Signal::PaddingEnd) => {
-                    self.inbox.on_speed_test_end(link, now.elapsed)
+                    self.inbox.on_speed_test_end(link, now.elapsed);
                 }
                 Input::Signal(signal) => open.sender.on_signal(signal, now.elapsed),
                 Input::Message(message) => self.hear(from, link, message, now),

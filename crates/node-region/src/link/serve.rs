@@ -86,7 +86,7 @@ async fn converse(
             let (target, stamps) = (hello.replica, hello.stamps.clone());
             let multiplexes = hello.multiplexes;
             let source = Source::new(hello, me.clone(), SourceLimits::default());
-            let mut source = source.map_err(|e| e.to_string())?;
+            let source = source.map_err(|e| e.to_string())?;
             if let Err(why) = node.rollback.check_stamps(target, &stamps) {
                 // So that the other end sees it, too.
                 let _ = frames.send(encoder.encode(&Downstream::Welcome(me))).await;

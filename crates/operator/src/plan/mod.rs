@@ -79,7 +79,7 @@ pub enum Chore {
         /// Whom.
         region: RegionName,
         /// All of them.
-        settings: RegionSettings,
+        settings: Box<RegionSettings>,
     },
     /// Let a volume grow.
     GrowClaim {

@@ -40,7 +40,7 @@ pub(super) fn declaring(world: &World<'_>, region: &DeclaredRegion) -> Option<Ch
     }
     differs.then(|| Chore::PutSettings {
         region: region.name.clone(),
-        settings,
+        settings: Box::new(settings),
     })
 }
 

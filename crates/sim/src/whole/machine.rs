@@ -96,6 +96,7 @@ impl Machine {
             network: Network::Other(card.clone()),
             listen: Some(card),
             engine: Some(Arc::new(engine)),
+            memory_limit_bytes: None,
             wall_ms,
             work: Work::InLine { sync_after },
             logs: Outlet::default(),

@@ -46,7 +46,7 @@ fn read(mut value: Json, options: &Json) -> Option<Append> {
                     argument
                         .as_u64()
                         .filter(|part| *part < position::PARTS_MAX)?,
-                )
+                );
             }
             ("base64", Some(true)) => value = names::convert(value, &decode)?,
             ("base64", Some(false)) => {}

@@ -89,7 +89,7 @@ impl Reply {
             (Reply::Bulk(bytes), _) => bulk(out, bytes),
             (Reply::Set(all), Protocol::Resp3) => items(out, b'~', all.len(), all),
             (Reply::Map(all) | Reply::Keyed(all), Protocol::Resp3) => {
-                items(out, b'%', all.len() / 2, all)
+                items(out, b'%', all.len() / 2, all);
             }
             (Reply::Push(all), Protocol::Resp3) => items(out, b'>', all.len(), all),
             (Reply::Pairs(all), Protocol::Resp3) | (Reply::Keyed(all), Protocol::Resp2) => {
