@@ -4,7 +4,9 @@
     e2e/instructions.py [--writes 1000] [--keep DIRECTORY] PROGRAM...
 
 Two regions of one node run under Valgrind's callgrind. One connection writes to the first and waits until the second
-has each write, so nothing is batched. All threads of both are counted, the kernel is not.
+has each write, so nothing is batched. All threads of both are counted, the kernel is not. The programs take
+turns after each write, so that heartbeats and other periodic tasks run equally long in all of them. One extra pass of
+anti-entropy can still add several percent to a load; --keep saves the profiles that show this.
 """
 
 import argparse
@@ -39,28 +41,38 @@ def main() -> None:
     arguments = parser.parse_args()
     with tempfile.TemporaryDirectory() as temporary:
         top = arguments.keep or pathlib.Path(temporary)
-        counts = [list(measure(p, top / str(i), arguments.writes)) for i, p in enumerate(arguments.programs)]
-    for name, row in zip(LOADS, zip(*counts, strict=True), strict=True):
-        print(f"{name:32}", *(f"{count:12,} ({count / row[0]:.3f})" for count in row))
+        for name, row in zip(LOADS, measure(arguments.programs, top, arguments.writes), strict=True):
+            print(f"{name:32}", *(f"{count:12,} ({count / row[0]:.3f})" for count in row))
 
 
-def measure(program: str, directory: pathlib.Path, writes: int) -> Iterator[int]:
-    """Instructions a write, for each load."""
-    directory.mkdir(parents=True)
-    with socket.create_server(("127.0.0.1", 0)) as one, socket.create_server(("127.0.0.1", 0)) as other:
-        ports = dict(zip(REGIONS, (one.getsockname()[1], other.getsockname()[1]), strict=True))
+def measure(programs: list[str], top: pathlib.Path, writes: int) -> Iterator[list[int]]:
+    """For each load, the instructions per write of each program."""
+    directories = [top / str(i) for i in range(len(programs))]
+    pids: list[int] = []
+    writers: list[http.client.HTTPConnection] = []
     with contextlib.ExitStack() as stack:
-        pids = [stack.enter_context(node(program, directory, region, ports)) for region in REGIONS]
-        for port in ports.values():
-            wait_until_ready(port)
+        for program, directory in zip(programs, directories, strict=True):
+            directory.mkdir(parents=True)
+            with socket.create_server(("127.0.0.1", 0)) as one, socket.create_server(("127.0.0.1", 0)) as other:
+                ports = dict(zip(REGIONS, (one.getsockname()[1], other.getsockname()[1]), strict=True))
+            pids += [stack.enter_context(node(program, directory, region, ports)) for region in REGIONS]
+            for port in ports.values():
+                wait_until_ready(port)
+            writers.append(http.client.HTTPConnection("127.0.0.1", ports["eu"], timeout=90))
         for dump, load in enumerate(LOADS.values(), 1):
             control("--zero", pids)
-            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", ports["eu"], timeout=90)) as connection:
-                for n in range(writes):
+            for n in range(writes):
+                for connection in writers:
                     write(connection, *load(n))
             control("--dump", pids)
-            profiles = ((directory / f"{region}.out.{dump}").read_text() for region in REGIONS)
-            yield sum(int(re.findall(r"(?m)^totals: (\d+)", profile)[0]) for profile in profiles) // writes
+            for connection in writers:
+                connection.close()
+            yield [total(directory, dump) // writes for directory in directories]
+
+
+def total(directory: pathlib.Path, dump: int) -> int:
+    profiles = ((directory / f"{region}.out.{dump}").read_text() for region in REGIONS)
+    return sum(int(re.findall(r"(?m)^totals: (\d+)", profile)[0]) for profile in profiles)
 
 
 @contextlib.contextmanager
