@@ -74,6 +74,13 @@ spec:
                           description: Required `aud` claim.
                           maxLength: 512
                           type: string
+                        audiences:
+                          description: 'Audiences that are accepted in addition to `audience`. Default: none.'
+                          items:
+                            maxLength: 512
+                            type: string
+                          maxItems: 64
+                          type: array
                         caSecretRef:
                           description: Secret with the CA bundle (`ca.crt`) for verifying the provider's TLS certificate.
                           nullable: true
@@ -86,6 +93,10 @@ spec:
                           required:
                           - name
                           type: object
+                        clientIdAsAudience:
+                          description: 'Use the `client_id` claim as the audience of a JWT without `aud`, such as an Amazon Cognito access token. Default: false.'
+                          nullable: true
+                          type: boolean
                         jwks:
                           description: The provider's signing keys as an inline JSON Web Key Set. If set, no keys are fetched.
                           maxLength: 32768
@@ -99,6 +110,49 @@ spec:
                         name:
                           description: Name by which `identities[].issuer` of a StoreUser refers to this provider.
                           maxLength: 512
+                          type: string
+                        sharedSubjects:
+                          description: |-
+                            Allow this provider's subjects to share `{subject}` keys with equally named subjects of other providers, and with local users.
+                            Default: false.
+                          nullable: true
+                          type: boolean
+                        sso:
+                          description: 'Single sign-on for the web console through this provider. Default: disabled.'
+                          nullable: true
+                          properties:
+                            clientId:
+                              description: Client ID registered with the provider. Must equal `audience`, or be listed in `audiences`.
+                              maxLength: 512
+                              type: string
+                            clientSecretRef:
+                              description: 'Secret with the client secret in the key `clientSecret`. Default: a public client.'
+                              nullable: true
+                              properties:
+                                name:
+                                  description: Name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - name
+                              type: object
+                            scopes:
+                              description: 'Scopes to request in addition to `openid`. Default: none.'
+                              items:
+                                maxLength: 512
+                                type: string
+                              maxItems: 64
+                              type: array
+                          required:
+                          - clientId
+                          type: object
+                        subjectPrefix:
+                          description: |-
+                            Prefix for the `sub` claim, which keeps this provider's `{subject}` keys apart from those of other providers and local users.
+                            Changing the prefix does not move existing keys. Default: none.
+                          maxLength: 64
+                          nullable: true
                           type: string
                         url:
                           description: Expected `iss` claim. Signing keys are fetched from this URL through OIDC discovery.
@@ -260,6 +314,12 @@ spec:
                 description: Limits for replication lag, clock skew and catch-up bandwidth.
                 nullable: true
                 properties:
+                  bandwidthLimit:
+                    description: 'Bytes per second that a region may send to each other region for replication, state copies and anti-entropy. Default: no limit.'
+                    maxLength: 40
+                    nullable: true
+                    pattern: ^[0-9]+(\.[0-9]{1,9})?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$
+                    type: string
                   catchUpRate:
                     description: 'Bytes per second that a region may send to peers that are copying its state. Default: 50Mi.'
                     maxLength: 40
@@ -288,6 +348,8 @@ spec:
                   rule: '!has(self.maxClockSkew) || !self.maxClockSkew.matches(''^(0+(d|h|m|s|ms))+$'')'
                 - message: 'catchUpRate must be greater than zero: use a value such as 50Mi, or omit the field'
                   rule: '!has(self.catchUpRate) || !self.catchUpRate.matches(''^0+([.]0+)?[A-Za-z]*$'')'
+                - message: 'bandwidthLimit must be greater than zero: use a value such as 10Mi, or omit the field'
+                  rule: '!has(self.bandwidthLimit) || !self.bandwidthLimit.matches(''^0+([.]0+)?[A-Za-z]*$'')'
               paused:
                 description: |-
                   Pause reconciliation. The operator still reports status, but makes no repairs and renews no certificates. Only revocations

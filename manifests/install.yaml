@@ -183,6 +183,16 @@ spec:
                 - message: 'policy Custom and merge require each other: set both or
                     neither'
                   rule: has(self.merge) == (has(self.policy) && self.policy == 'Custom')
+              databaseAdmins:
+                description: |-
+                  Who may delete a database of a Revisions collection, or change its design documents. Default: Writers.
+                  `Writers`: Every user who may write to the database.
+                  `Administrators`: Only writers who also have `administration`.
+                enum:
+                - Writers
+                - Administrators
+                nullable: true
+                type: string
               deletedContent:
                 description: |-
                   Garbage collection of content that editors delete in a Text collection. Default: Remove.
@@ -515,6 +525,8 @@ spec:
               rule: self.type != 'Mixed' || !(has(self.conflicts) || has(self.expiresAfter))
             - message: 'deletedContent requires type Text: remove the field'
               rule: self.type == 'Text' || !has(self.deletedContent)
+            - message: 'databaseAdmins requires type Revisions: remove the field'
+              rule: self.type == 'Revisions' || !has(self.databaseAdmins)
             - message: 'min requires a Counter without expiresAfter: remove min'
               rule: '!has(self.min) || (self.type == ''Counter'' && !has(self.expiresAfter))'
           status:
@@ -678,6 +690,14 @@ spec:
                           description: Required `aud` claim.
                           maxLength: 512
                           type: string
+                        audiences:
+                          description: 'Audiences that are accepted in addition to
+                            `audience`. Default: none.'
+                          items:
+                            maxLength: 512
+                            type: string
+                          maxItems: 64
+                          type: array
                         caSecretRef:
                           description: Secret with the CA bundle (`ca.crt`) for verifying
                             the provider's TLS certificate.
@@ -691,6 +711,12 @@ spec:
                           required:
                           - name
                           type: object
+                        clientIdAsAudience:
+                          description: 'Use the `client_id` claim as the audience
+                            of a JWT without `aud`, such as an Amazon Cognito access
+                            token. Default: false.'
+                          nullable: true
+                          type: boolean
                         jwks:
                           description: The provider's signing keys as an inline JSON
                             Web Key Set. If set, no keys are fetched.
@@ -707,6 +733,53 @@ spec:
                           description: Name by which `identities[].issuer` of a StoreUser
                             refers to this provider.
                           maxLength: 512
+                          type: string
+                        sharedSubjects:
+                          description: |-
+                            Allow this provider's subjects to share `{subject}` keys with equally named subjects of other providers, and with local users.
+                            Default: false.
+                          nullable: true
+                          type: boolean
+                        sso:
+                          description: 'Single sign-on for the web console through
+                            this provider. Default: disabled.'
+                          nullable: true
+                          properties:
+                            clientId:
+                              description: Client ID registered with the provider.
+                                Must equal `audience`, or be listed in `audiences`.
+                              maxLength: 512
+                              type: string
+                            clientSecretRef:
+                              description: 'Secret with the client secret in the key
+                                `clientSecret`. Default: a public client.'
+                              nullable: true
+                              properties:
+                                name:
+                                  description: Name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - name
+                              type: object
+                            scopes:
+                              description: 'Scopes to request in addition to `openid`.
+                                Default: none.'
+                              items:
+                                maxLength: 512
+                                type: string
+                              maxItems: 64
+                              type: array
+                          required:
+                          - clientId
+                          type: object
+                        subjectPrefix:
+                          description: |-
+                            Prefix for the `sub` claim, which keeps this provider's `{subject}` keys apart from those of other providers and local users.
+                            Changing the prefix does not move existing keys. Default: none.
+                          maxLength: 64
+                          nullable: true
                           type: string
                         url:
                           description: Expected `iss` claim. Signing keys are fetched
@@ -882,6 +955,14 @@ spec:
                 description: Limits for replication lag, clock skew and catch-up bandwidth.
                 nullable: true
                 properties:
+                  bandwidthLimit:
+                    description: 'Bytes per second that a region may send to each
+                      other region for replication, state copies and anti-entropy.
+                      Default: no limit.'
+                    maxLength: 40
+                    nullable: true
+                    pattern: ^[0-9]+(\.[0-9]{1,9})?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$
+                    type: string
                   catchUpRate:
                     description: 'Bytes per second that a region may send to peers
                       that are copying its state. Default: 50Mi.'
@@ -916,6 +997,9 @@ spec:
                 - message: 'catchUpRate must be greater than zero: use a value such
                     as 50Mi, or omit the field'
                   rule: '!has(self.catchUpRate) || !self.catchUpRate.matches(''^0+([.]0+)?[A-Za-z]*$'')'
+                - message: 'bandwidthLimit must be greater than zero: use a value
+                    such as 10Mi, or omit the field'
+                  rule: '!has(self.bandwidthLimit) || !self.bandwidthLimit.matches(''^0+([.]0+)?[A-Za-z]*$'')'
               paused:
                 description: |-
                   Pause reconciliation. The operator still reports status, but makes no repairs and renews no certificates. Only revocations
@@ -4477,8 +4561,9 @@ spec:
                       additionalProperties:
                         maxLength: 512
                         type: string
-                      description: 'Claims that the JWT must have. A list-valued claim
-                        must contain the value. Default: none.'
+                      description: |-
+                        Claims that the JWT must have. A list, `scope` or `scp` must contain the value. Name a nested claim with dots.
+                        Default: none.
                       maxProperties: 64
                       type: object
                     issuer:

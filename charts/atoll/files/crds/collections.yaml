@@ -126,6 +126,16 @@ spec:
                   rule: '!has(self.origins) || (has(self.policy) && self.policy == ''OriginPriority'') || (has(self.merge) && has(self.merge.otherwise) && self.merge.otherwise == ''OriginPriority'')'
                 - message: 'policy Custom and merge require each other: set both or neither'
                   rule: has(self.merge) == (has(self.policy) && self.policy == 'Custom')
+              databaseAdmins:
+                description: |-
+                  Who may delete a database of a Revisions collection, or change its design documents. Default: Writers.
+                  `Writers`: Every user who may write to the database.
+                  `Administrators`: Only writers who also have `administration`.
+                enum:
+                - Writers
+                - Administrators
+                nullable: true
+                type: string
               deletedContent:
                 description: |-
                   Garbage collection of content that editors delete in a Text collection. Default: Remove.
@@ -420,6 +430,8 @@ spec:
               rule: self.type != 'Mixed' || !(has(self.conflicts) || has(self.expiresAfter))
             - message: 'deletedContent requires type Text: remove the field'
               rule: self.type == 'Text' || !has(self.deletedContent)
+            - message: 'databaseAdmins requires type Revisions: remove the field'
+              rule: self.type == 'Revisions' || !has(self.databaseAdmins)
             - message: 'min requires a Counter without expiresAfter: remove min'
               rule: '!has(self.min) || (self.type == ''Counter'' && !has(self.expiresAfter))'
           status:

@@ -62,7 +62,9 @@ spec:
                       additionalProperties:
                         maxLength: 512
                         type: string
-                      description: 'Claims that the JWT must have. A list-valued claim must contain the value. Default: none.'
+                      description: |-
+                        Claims that the JWT must have. A list, `scope` or `scp` must contain the value. Name a nested claim with dots.
+                        Default: none.
                       maxProperties: 64
                       type: object
                     issuer:
