@@ -43,5 +43,5 @@ export async function request(method, path, options = {}) {
 export async function ask(method, path, options) {
   const text = await (await request(method, path, options)).text();
   // Only values have numbers that must not be rounded.
-  return text && (/^(read|conflicts\/\w+\/question)$/.test(path) ? parse(text) : JSON.parse(text));
+  return text && (/^(read|conflicts\/\w+\/question|inspect\/(conflicts.*|copies)|collections\/[^/]+\/keys)$/.test(path) ? parse(text) : JSON.parse(text));
 }

@@ -16,7 +16,7 @@ macro_rules! files {
 }
 
 const FILES: &[(&str, &str)] = files![
-    "advice.js" "api.js" "conflicts.js" "data.js" "element.js" "host.json" "icon.svg" "index.html" "json.js" "main.js" "map.js"
+    "advice.js" "api.js" "confirm.js" "conflicts.js" "data.js" "element.js" "host.json" "icon.svg" "index.html" "json.js" "main.js" "map.js"
     "parts.js" "people.js" "question.js" "runbook.js" "session.js" "sso.js" "store.js" "style.css" "value.js"
 ];
 

@@ -21,10 +21,11 @@ export async function visit(test, address) {
   page.on("console", (message) => /Content.Security.Policy|Trusted/i.test(message.text()) && faults.push(message.text()));
   page.on("request", (request) => new URL(request.url()).origin === new URL(address).origin || faults.push(request.url()));
   page.on("dialog", (dialog) => (dialog.type() === "confirm" ? dialog.accept() : (faults.push(dialog.message()), dialog.dismiss())));
-  if (process.env.PAGE) await page.route(/console\/\w+\.(js|css)$/, (route) => route.fulfill({ path: join(process.env.PAGE, route.request().url().split("/").pop()) }));
+  if (process.env.PAGE) await page.route(/console\/[\w.-]+\.(js|css)$/, (route) => route.fulfill({ path: join(process.env.PAGE, route.request().url().split("/").pop()) }));
   await page.goto(address);
   return Object.assign(page, {
     press: (name) => page.getByRole("button", { name, exact: typeof name === "string" }).first().click(),
+    confirm: () => page.getByRole("alertdialog").getByRole("button").last().click(),
     follow: (name) => page.getByRole("link", { name }).first().click(),
     shows: (text) => page.getByText(text).first().waitFor(),
     enter: (label, text) => page.getByLabel(label).fill(text),
