@@ -11,6 +11,8 @@ const BUFFER_BYTES_MAX: usize = 64 << 20;
 
 /// Version 0.3.0 let the clients of any node buffer this much.
 const OVERFLOW_BYTES_MAX: usize = 512 << 20;
+/// A few short commands can fill apply's pool without being admitted to it, and encoding briefly doubles its contents.
+const APPLY_BYTES_MAX: usize = 128 << 20;
 
 /// A part of the memory budget.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -100,7 +102,12 @@ impl Plan {
 
     pub fn pool_bytes(&self, pool: Pool) -> usize {
         let pooled = self.total_bytes.saturating_sub(self.fixed_bytes());
-        pooled.max(self.total_bytes / 4) / 24 * pool.twenty_fourths()
+        let share = pooled.max(self.total_bytes / 4) / 24 * pool.twenty_fourths();
+        if pool == Pool::Apply {
+            share.min(APPLY_BYTES_MAX)
+        } else {
+            share
+        }
     }
 
     /// The most that large requests may use, alone or together: seven eighths of what the limit leaves.

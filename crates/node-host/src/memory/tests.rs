@@ -11,6 +11,16 @@ fn limited(mib: usize) -> MemoryBudget {
 }
 
 #[test]
+fn the_apply_pool_stops_growing_with_or_without_a_limit() {
+    assert_eq!(limited(512).capacity(Pool::Apply), 64 * MIB);
+    for limit_bytes in [None, Some(8192 * MIB)] {
+        let plan = Plan::new(Some(8192 * MIB), limit_bytes);
+        assert_eq!(plan.pool_bytes(Pool::Apply), 128 * MIB);
+        assert!(plan.pool_bytes(Pool::Reads) > 512 * MIB);
+    }
+}
+
+#[test]
 fn pools_and_storage_fit_into_the_limit() {
     for mib in [128, 256, 512, 1024, 65_536] {
         let plan = *limited(mib).plan();

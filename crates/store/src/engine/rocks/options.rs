@@ -10,7 +10,7 @@ use super::super::Family;
 
 const DELETED_RUN: usize = 4096;
 const FILE_BYTES: u64 = 32 << 20;
-const LONG_COMMAND_BYTES: u64 = 256 << 10;
+const LONG_VALUE_BYTES: u64 = 256 << 10;
 
 /// How an engine uses the machine.
 #[derive(Clone)]
@@ -185,7 +185,7 @@ fn of_family(settings: &Settings, family: Family) -> Options {
             // Each purge makes compaction write the kept commands again, but for those in blob files. Commands go in order,
             // so these files become garbage as wholes, and need no collector.
             options.set_enable_blob_files(true);
-            options.set_min_blob_size(LONG_COMMAND_BYTES);
+            options.set_min_blob_size(LONG_VALUE_BYTES);
         }
         // Written in order, so no file overlaps another: RocksDB moves them down the levels as they are, unless they are
         // to be compressed otherwise there.
@@ -209,6 +209,14 @@ fn of_family(settings: &Settings, family: Family) -> Options {
                 options.set_bottommost_compression_type(DBCompressionType::Zstd);
             }
         }
+    }
+    if settings.is_short_lived {
+        // A scan or a compaction holds one block of every file on level 0, and a block is at least as long as its value.
+        options.set_enable_blob_files(true);
+        options.set_min_blob_size(LONG_VALUE_BYTES);
+        options.set_blob_compression_type(DBCompressionType::Lz4);
+        // Each buffer can exceed its size by a whole value.
+        options.set_max_write_buffer_number(2);
     }
     // The crate has no setters for these.
     let more = match family {

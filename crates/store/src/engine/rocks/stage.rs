@@ -363,6 +363,31 @@ mod tests {
     }
 
     #[test]
+    fn long_staged_values_stay_out_of_table_blocks_and_survive_a_restart() {
+        let directory = tempfile::tempdir().unwrap();
+        let (engine, mut stage) = prepared(directory.path());
+        let (families, value) = ([Family::State, Family::Arrival], vec![7_u8; 1 << 20]);
+        let mut batch = Batch::new();
+        for family in families {
+            batch.put(family, b"long", &value);
+        }
+        stage.write(batch).unwrap();
+        let Records::Disk(disk) = &stage.records else {
+            panic!("the stage is in memory");
+        };
+        begin(&engine, disk, &stage.deleted).unwrap();
+        let mut blobs = checkpoint::listed(&disk.directory.0).unwrap();
+        blobs.retain(|path| path.extension().is_some_and(|end| end == "blob"));
+        assert_eq!(blobs.len(), families.len());
+
+        drop((engine, stage));
+        let engine = RocksEngine::open(directory.path(), &Settings::default()).unwrap();
+        for family in families {
+            assert!(engine.get(family, b"long").unwrap().unwrap() == value);
+        }
+    }
+
+    #[test]
     fn a_stage_without_room_for_its_copy_changes_nothing() {
         let directory = tempfile::tempdir().unwrap();
         let (mut engine, _) = prepared(directory.path());
