@@ -100,6 +100,7 @@ def commands(shrink: int) -> Workloads:
     value, members = b"v" * (8 * MIB // shrink), range(249_000 // shrink // 2 * 2)
     yield "redis:strings SET", redis(["SET", "string", value])
     yield "redis:strings GET", redis(["GET", "string"])
+    yield "redis:strings in the reply to a write", redis(["SET", "string", "v", "NX", "GET"])
     yield "redis:bits", redis(["SETBIT", "bits", 8 * len(value) - 1, 1], ["BITOP", "NOT", "bits", "bits"])
     bitmaps = itertools.count()
     yield "redis:bits in a key for each client", lambda node: redis(["SETBIT", f"bits{next(bitmaps)}", 8 * len(value) - 1, 1])(node)

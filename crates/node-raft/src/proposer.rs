@@ -127,14 +127,21 @@ async fn propose(group: &Group, clock: &Clock, metrics: &Metrics, mut taken: Vec
     let _turns = Vec::from_iter(taken.iter_mut().filter_map(|p| p.turn.take()));
     let followed = taken.iter().filter_map(|p| p.followed);
     let followed = metrics.traces().proposed(followed);
-    let (requests, answers) = taken.into_iter().map(|p| (p.request, p.answer)).unzip();
-    let began = Instant::now();
-    let proposal = Proposal::new(Command::Write {
-        now: clock.timestamp(),
-        requests,
-    });
-    commit(group, &proposal, answers).await;
-    metrics.committed(began.elapsed());
+    let (mut requests, mut answers): (Vec<_>, Vec<_>) =
+        taken.into_iter().map(|p| (p.request, p.answer)).unzip();
+    let proposal = loop {
+        let began = Instant::now();
+        let proposal = Proposal::new(Command::Write {
+            now: clock.timestamp(),
+            requests,
+        });
+        let outcome = group.propose_as_leader(&proposal).await;
+        requests = respond(&proposal.command, outcome, &mut answers);
+        metrics.committed(began.elapsed());
+        if requests.is_empty() {
+            break proposal;
+        }
+    };
     if let Some(followed) = followed {
         metrics.traces().applied(&followed, &proposal.application());
     }
@@ -167,23 +174,30 @@ pub(super) async fn gather<T>(queue: &mpsc::Receiver<T>) {
     }
 }
 
-async fn commit(group: &Group, proposal: &Proposal, answers: Vec<oneshot::Sender<Answer>>) {
-    let results = match group.propose_as_leader(proposal).await {
+/// Returns the requests that apply has skipped, which must be proposed again. Their senders stay in `answers`.
+fn respond(
+    command: &Command,
+    outcome: Result<Outcome, WriteError>,
+    answers: &mut Vec<oneshot::Sender<Answer>>,
+) -> Vec<Request> {
+    let outcome = match outcome {
         Ok(outcome) => outcome,
         Err(refusal) => {
-            for answer in answers {
+            for answer in answers.drain(..) {
                 let _ = answer.send(Err(refusal.clone()));
             }
-            return;
+            return Vec::new();
         }
     };
-    let Outcome::Written(results) = results else {
-        return; // dropping the senders answers Stopped; a Write has no other outcome
+    let (Command::Write { requests, .. }, Outcome::Written(results)) = (command, outcome) else {
+        return Vec::new(); // dropping the senders answers Stopped; a Write has no other outcome
     };
-    for (answer, result) in answers.into_iter().zip(results) {
+    let count = results.len();
+    for (answer, result) in answers.drain(..count).zip(results) {
         // A client that has gone away is not told; its write stands.
         let _ = answer.send(result.map_err(WriteError::Rejected));
     }
+    requests[count..].to_vec()
 }
 
 #[cfg(test)]
@@ -205,6 +219,28 @@ mod tests {
             followed: None,
             turn: None,
         }
+    }
+
+    #[test]
+    fn only_skipped_requests_are_proposed_again() {
+        let requests = vec![pending(1).request, pending(2).request];
+        let command = |requests| Command::Write {
+            now: atoll_core::Timestamp(0),
+            requests,
+        };
+        let (mut answers, mut clients): (Vec<_>, Vec<_>) =
+            (0..2).map(|_| oneshot::channel::<Answer>()).unzip();
+        let outcome = Outcome::Written(vec![Ok(Written::default())]);
+        let skipped = respond(&command(requests.clone()), Ok(outcome), &mut answers);
+        assert_eq!(skipped, requests[1..]);
+        assert!(matches!(clients[0].try_recv(), Ok(Ok(_))));
+
+        let skipped = respond(&command(skipped), Err(WriteError::LeaderLost), &mut answers);
+        assert!(skipped.is_empty());
+        assert!(matches!(
+            clients[1].try_recv(),
+            Ok(Err(WriteError::LeaderLost))
+        ));
     }
 
     #[tokio::test]

@@ -112,6 +112,7 @@ impl StateMachine {
 
     fn apply_group(&mut self, group: Vec<EntryResponder<TypeConfig>>) -> io::Result<()> {
         let mut commands: Vec<Arc<Command>> = Vec::with_capacity(group.len());
+        let mut earlier_membership = None;
         for (entry, _) in &group {
             self.place.applied = Some(entry.log_id);
             match &entry.payload {
@@ -119,7 +120,9 @@ impl StateMachine {
                 EntryPayload::Normal(proposal) => commands.push(Arc::clone(&proposal.command)),
                 EntryPayload::Membership(membership) => {
                     let stored = StoredMembership::new(Some(entry.log_id), membership.clone());
-                    self.place = Place::new(Some(entry.log_id), stored);
+                    let earlier =
+                        std::mem::replace(&mut self.place, Place::new(Some(entry.log_id), stored));
+                    earlier_membership = earlier_membership.or(Some(earlier.membership));
                 }
             }
         }
@@ -137,7 +140,15 @@ impl StateMachine {
         if matches!(applied, Err(StoreError::Record(BadRecord::Checksum))) {
             self.region.engine().note_damage();
         }
-        let applied = applied.map_err(|e| codec::invalid(&e))?;
+        let Some(applied) = applied.map_err(|e| codec::invalid(&e))? else {
+            // Nothing was applied. One at a time, each command releases its replies before the next one runs.
+            if let Some(membership) = earlier_membership {
+                self.place = Place::new(self.place.applied, membership);
+            }
+            return group
+                .into_iter()
+                .try_for_each(|one| self.apply_group(vec![one]));
+        };
         if let Some(marker) = self.published.crash_marker.get() {
             marker.passed(indexes[1]);
         }
@@ -176,18 +187,18 @@ impl StateMachine {
         bytes: usize,
         raft: Bytes,
         [first, last]: [u64; 2],
-    ) -> Result<Group, StoreError> {
+    ) -> Result<Option<Group>, StoreError> {
         self.long_bytes = LONG_BYTES.min(self.long_bytes + self.long_bytes / 64 + 64);
         if bytes < self.long_bytes && !commands.iter().any(|command| command.stands_alone()) {
             match self
                 .region
                 .apply_if_short(commands, raft.clone(), self.work.deadline())?
             {
-                Some(group) => return Ok(group),
+                Some(group) => return Ok(Some(group)),
                 None => self.long_bytes = bytes / 2,
             }
         }
-        let apply = || self.region.apply(commands, raft);
+        let apply = || self.region.apply_if_replies_fit(commands, raft);
         self.work
             .run_here(|| match self.published.crash_marker.get() {
                 Some(marker) => marker.during(first, last, apply),

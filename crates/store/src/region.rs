@@ -45,6 +45,7 @@ mod minimum;
 mod mixed;
 mod outcome;
 mod repairing;
+mod replies;
 mod restoring;
 mod returning;
 mod revisions;
@@ -90,6 +91,16 @@ struct Work<'a> {
     sweeps: tentative::Sweeps,
     /// Of the frames in `group`.
     entry_bytes: usize,
+    /// Of the replies in `group`.
+    reply_bytes: usize,
+}
+
+/// When a group is abandoned with [`EngineError::OverBudget`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Abandon {
+    Never,
+    OnLargeReplies,
+    OnLargeRepliesOrSpill,
 }
 
 /// A group that is ready to be committed.
@@ -247,11 +258,28 @@ impl Region {
         commands: &[C],
         raft: Bytes,
     ) -> Result<Group, StoreError> {
-        let prepared = self.prepare(&*self.engine, commands, raft, true)?;
+        let prepared = self.prepare(&*self.engine, commands, raft, Abandon::Never)?;
         self.commit(prepared)
     }
 
-    /// As [`Region::apply`], unless the commands read more than [`Budgeted`] allows, or have to spill: nothing is changed then.
+    /// As [`Region::apply`], unless the replies of several commands are too large to hold together: nothing is changed then.
+    /// A single command is always applied.
+    ///
+    /// # Errors
+    /// As [`Region::apply`].
+    pub fn apply_if_replies_fit<C: Borrow<Command>>(
+        &mut self,
+        commands: &[C],
+        raft: Bytes,
+    ) -> Result<Option<Group>, StoreError> {
+        let prepared = self.prepare(&*self.engine, commands, raft, Abandon::OnLargeReplies);
+        match prepared {
+            Err(StoreError::Engine(EngineError::OverBudget)) if commands.len() > 1 => Ok(None),
+            prepared => self.commit(prepared?).map(Some),
+        }
+    }
+
+    /// As [`Region::apply_if_replies_fit`], unless the commands read more than [`Budgeted`] allows, or have to spill: nothing is changed then.
     ///
     /// # Errors
     /// As [`Region::apply`].
@@ -262,7 +290,7 @@ impl Region {
         deadline: Option<Instant>,
     ) -> Result<Option<Group>, StoreError> {
         let prepared = Budgeted::attempt(&*self.engine, deadline, |read| {
-            self.prepare(read, commands, raft, false)
+            self.prepare(read, commands, raft, Abandon::OnLargeRepliesOrSpill)
         });
         match prepared {
             None | Some(Err(StoreError::Engine(EngineError::OverBudget))) => Ok(None),
@@ -294,7 +322,7 @@ impl Region {
         read: &dyn Read,
         commands: &[C],
         raft: Bytes,
-        may_spill: bool,
+        abandon: Abandon,
     ) -> Result<Prepared, StoreError> {
         // Upkeep, such as a repair, is about what the disk has.
         let hot = self.hot.over(read);
@@ -303,7 +331,7 @@ impl Region {
             .any(|command| command.borrow().stands_alone());
         let read: &dyn Read = if is_upkeep { read } else { &hot };
         let mut work = Work::new(self, read);
-        if !may_spill {
+        if abandon == Abandon::OnLargeRepliesOrSpill {
             work.tx.limit(self.limits, None);
         }
         work.group
@@ -314,6 +342,9 @@ impl Region {
                 commands.len() == 1 || !command.borrow().stands_alone(),
                 "upkeep is a group of its own"
             );
+            if work.reply_bytes > replies::BYTES_MAX && abandon != Abandon::Never {
+                return Err(StoreError::Engine(EngineError::OverBudget));
+            }
             let first_arrival = work.next.arrival + 1;
             let outcome = work.apply(command.borrow())?;
             work.tx
@@ -386,6 +417,7 @@ impl<'a> Work<'a> {
             drafts_as: None,
             sweeps: tentative::Sweeps::Final,
             entry_bytes: 0,
+            reply_bytes: 0,
         };
         work.tx.drops = Arc::clone(&region.catalog.dropped.drops);
         work.tx.bulk_deletes_min = region.bulk_deletes_min;
@@ -438,14 +470,7 @@ impl<'a> Work<'a> {
                 self.raise(*now, *level);
                 Outcome::Done
             }
-            Command::Write { now, requests } => {
-                self.tx.set_now(now.millis());
-                let mut written = Vec::with_capacity(requests.len());
-                for request in requests {
-                    written.push(self.write(*now, request)?);
-                }
-                Outcome::Written(written)
-            }
+            Command::Write { now, requests } => self.write_requests(*now, requests)?,
             Command::Remote {
                 now,
                 sender,

@@ -11,7 +11,7 @@ use atoll_core::types::mixed::{self, Batch, Call, Protocol, Scope};
 use atoll_core::{DataType, Level, Policy, UpdateDelete};
 use atoll_store::engine::{self, Family};
 use atoll_store::records::expiry;
-use atoll_store::{Command, Outcome, Request, Upkeep};
+use atoll_store::{Command, Outcome, Region, Request, Upkeep};
 
 use super::commands::{at, configure, intent, name, ops, provided, put, request, spec};
 use super::engines::{Kind, Seat, count, identity};
@@ -342,6 +342,39 @@ fn a_redis_write_stops_once_its_values_cannot_fit_into_an_entry() {
     let bitmaps = Vec::from_iter((0..7).map(|key| format!("setbit {key} 60000000 1"))).join(";");
     let written = regions.seats[0].write(1, &redis(&format!("{bitmaps};del 0 1 2 3 4 5 6")));
     assert!(matches!(written, Err(Rejection::TooLarge(_))));
+}
+
+#[test]
+fn large_replies_end_a_command_and_split_a_group() {
+    for (level, expected) in [(Level::NINTH, 4_usize), (Level::BOUNDED_REPLIES, 3)] {
+        let mut regions = two_regions(level);
+        let seat = &mut regions.seats[0];
+        seat.write(1, &redis("setrange long 6000000 x")).unwrap();
+        let command = Command::Write {
+            now: at(2),
+            requests: vec![request(&redis("get long;incr runs")); 4],
+        };
+        let mut region = Region::open(Arc::clone(seat.engine())).unwrap().unwrap();
+        let pair = [&command, &command];
+        assert!(
+            region
+                .apply_if_replies_fit(&pair, Bytes::new())
+                .unwrap()
+                .is_none()
+        );
+
+        let alone = region.apply_if_replies_fit(&[&command], Bytes::new());
+        let mut outcomes = alone.unwrap().unwrap().outcomes;
+        outcomes.extend(region.apply(&pair, Bytes::new()).unwrap().outcomes);
+        for (index, outcome) in outcomes.into_iter().enumerate() {
+            let Outcome::Written(mut written) = outcome else {
+                panic!("the command is a write");
+            };
+            assert_eq!(written.len(), expected);
+            let replies = written.pop().unwrap().unwrap().output.into_replies();
+            assert_eq!(replies[1], format!(":{}\r\n", (index + 1) * expected));
+        }
+    }
 }
 
 #[test]
