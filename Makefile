@@ -274,7 +274,7 @@ nightly: ## run the slow tests: upgrades, torture, telemetry, long client tests,
 
 # `make test` runs only the first part of these generated workloads.
 nightly-clients:
-	HISTORIES=200 REQUESTS=1500 COMMANDS=20000 REMOVALS=100 $(MAKE) --no-print-directory clients ONLY="changes couchdb yjs redis access"
+	HISTORIES=200 REQUESTS=1500 COMMANDS=20000 REMOVALS=100 ALL_CONFLICTS=1 $(MAKE) --no-print-directory clients ONLY="changes couchdb yjs redis access console"
 	node tests/sdk/installation.mjs
 
 # Needs Go, Maven, and Java 17 or newer.

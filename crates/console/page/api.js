@@ -45,3 +45,6 @@ export async function ask(method, path, options) {
   // Only values have numbers that must not be rounded.
   return text && (/^(read|conflicts\/\w+\/question|inspect\/(conflicts.*|copies)|collections\/[^/]+\/keys)$/.test(path) ? parse(text) : JSON.parse(text));
 }
+
+/** As `ask`, but undefined if the node is too old to have the route. @param {string} method @param {string} path @param {Options} [options] */
+export const askIfSupported = (method, path, options) => ask(method, path, options).catch((error) => (error.status === 404 ? undefined : Promise.reject(error)));

@@ -1,44 +1,59 @@
-// Conflicts: the ledger as a list of places, one question beside it, and advice.
+// The Conflicts page: tabs, filters, the list, and one conflict or a bulk resolution beside the list.
 import { advice } from "./advice.js";
-import { ask } from "./api.js";
+import { bulk } from "./conflict-bulk.js";
+import { collectionSelect, filterForm, ledgerFilter } from "./conflict-filters.js";
+import { conflictList } from "./conflict-list.js";
 import { element, fill } from "./element.js";
-import { at, card, choice, labelled, later, muted, name, pages, select } from "./parts.js";
+import { at, button, card, labelled, muted } from "./parts.js";
 import { question } from "./question.js";
-import { collections, session } from "./session.js";
+import { session } from "./session.js";
 
-const PAGE = 50;
-const TABS = { open: "Open", resolved: "Resolved", advice: "Advice" };
+const TABS = { open: "Open", resolved: "Resolved", all: "All", advice: "Advice" };
 
 /** @type {Page} */
 export function conflicts(main, query) {
-  const [tab, collection] = [query.get("tab") ?? "open", query.get("collection") ?? ""];
-  const link = (/** @type {[string, string]} */ [to, text]) => element("a", { href: at("Conflicts", { tab: to, collection }), "aria-current": to === tab && "true" }, text);
-  const names = Object.fromEntries([["", "All"], ...collections().map((one) => [one.name, one.name])]);
-  const filter = labelled("Collection", select(names, collection, (chosen) => (location.hash = at("Conflicts", { tab, collection: chosen }))));
-  const bar = element("div.bar", {}, element("nav", { "aria-label": "Conflicts" }, Object.entries(TABS).map(link)), filter);
-  if (tab === "advice") return fill(main, bar, later(() => advice(collection)));
-
-  const [list, detail] = [element("div"), element("div.stack", { tabindex: -1 })];
-  const show = (/** @type {Conflict} */ row) => fill(detail, later(() => question(row.id, detail, () => showList(false))));
-  const showList = (/** @type {boolean} */ opensFirst) => {
-    const known = new Set();
-    /** One place has several rows when a side has written twice. @param {Conflict} row */
-    const isNew = ({ collection: of, key, field, keys, id, resolved }) => known.size < known.add(JSON.stringify([of, key, field, keys && id, resolved])).size;
-    const item = (/** @type {Conflict} */ row) =>
-      choice(() => (show(row), detail.focus()), name(row.key + (row.field ?? "") || "All keys"), element("span.muted", {}, `${row.collection} · ${row.kind}`));
-    const load = async (/** @type {string | undefined} */ since) => {
-      const page = await ask("GET", "conflicts", { query: { state: tab, collection, since, limit: PAGE, values: false } });
-      const rows = /** @type {Conflict[]} */ (page.conflicts).filter(isNew);
-      const items = rows.map(item);
-      if (opensFirst && !since && rows[0]) show(rows[0]);
-      if (opensFirst && !since) items[0]?.setAttribute("aria-current", "true");
-      return { items, next: page.next };
-    };
-    fill(list, pages(load, tab === "open" ? "No open conflicts." : "No resolved conflicts."));
+  const settings = Object.fromEntries(query);
+  if (!Object.hasOwn(TABS, settings.tab ?? "")) settings.tab = settings.id ? "all" : "open";
+  const [tabs, list, detail] = [element("nav", { "aria-label": "Conflicts" }), element("div.stack"), element("div.stack.conflict", { tabindex: -1 })];
+  const address = (/** @type {Record<string, string>} */ changed) => at("Conflicts", Object.fromEntries(Object.entries({ ...settings, ...changed }).filter(([, value]) => value)));
+  const showTabs = () => fill(tabs, Object.entries(TABS).map(([tab, text]) => element("a", { href: address({ tab, id: "" }), "aria-current": tab === settings.tab && "true" }, text)));
+  /** Unlike a change of `location`, this keeps the focus and the loaded rows. @param {Record<string, string>} changed */
+  const remember = (changed) => {
+    history.pushState(null, "", address(Object.assign(settings, changed)));
+    showTabs();
   };
-  fill(detail, muted(tab === "open" ? "Conflicts that a policy resolved are listed under “Resolved”, with the losing versions." : "A conflict is resolved by the collection’s policy or by a later write."));
+  showTabs();
+  if (settings.tab === "advice") {
+    const choose = (/** @type {string} */ collection) => (remember({ collection }), fill(detail, advice(collection)));
+    fill(detail, advice(settings.collection ?? ""));
+    return fill(main, element("div.bar", {}, tabs, labelled("Collection", collectionSelect(settings.collection ?? "", choose))), detail);
+  }
+
+  let shownId = "";
+  const markShown = () => list.querySelectorAll("a").forEach((link) => (link.ariaCurrent = link.dataset.id === shownId ? "true" : null));
+  /** @returns {Child} */
+  const nextButton = () => {
+    const id = list.querySelector("li:has([aria-current]) + li a")?.getAttribute("data-id");
+    return id && element("div.row", {}, button("Next conflict", () => listener.onOpen(id), "primary"));
+  };
+  const show = (/** @type {string} */ id, /** @type {Child} */ content = question(id, showList, nextButton)) => {
+    shownId = id;
+    fill(detail, content);
+    markShown();
+  };
+  /** @type {import("./conflict-list.js").Listener} */
+  const listener = {
+    onOpen: (id) => (remember({ id }), show(id), detail.focus()),
+    onRows: ({ id }) => (detail.hasChildNodes() ? markShown() : show(id)),
+    // A bulk resolution belongs to the selection that it was opened with.
+    onSelect: () => shownId || fill(detail, muted("The selection has changed. Use the button above the list to continue.")),
+    onBulk: (title, filters, regions) => (show("", bulk(title, filters, regions, showList)), detail.focus()),
+  };
+  const showList = () => fill(list, conflictList(ledgerFilter(settings), listener));
+  const filters = filterForm(settings, (changed) => (remember({ ...changed, id: "" }), show("", null), showList()));
   const repaired = session.overview?.regions.filter((one) => one.status?.compared?.repaired) ?? [];
   const notes = repaired.map(({ region }) => muted(`Anti-entropy repair in ${region} replaced data within the last day. Run “atoll differences --region ${region}” to see the old values.`));
-  fill(main, bar, ...notes, element("div.split", {}, card("Oldest first", list), detail));
-  showList(true);
+  fill(main, tabs, filters, notes, element("div.conflict-layout", {}, card("Newest first", list), detail));
+  if (settings.id) show(settings.id);
+  showList();
 }

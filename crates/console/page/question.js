@@ -1,135 +1,149 @@
-// "Which is correct?" for one place, and the same answer for all others of its kind.
-import { ask } from "./api.js";
+// One conflict: its versions, how it was resolved, and the actions that the node allows this user.
+import { Problem } from "./api.js";
+import { similar } from "./conflict-bulk.js";
+import { valueEditor } from "./conflict-editor.js";
+import { readConflict } from "./conflict-reads.js";
+import { isSame, placeName, showValue } from "./conflict-values.js";
+import { collectionOf, resolve } from "./conflict-writes.js";
 import { element, fill } from "./element.js";
-import { changes, isObject, pretty, typed } from "./json.js";
-import { SHOWN_MAX, badge, button, card, counted, editor, form, labelled, later, moment, muted, name, value } from "./parts.js";
-import { mayWrite, session } from "./session.js";
+import { at, badge, button, card, counted, form, later, moment, muted, name } from "./parts.js";
 
-const PAGE = 1000;
-/** Of changes, and of skipped places in one list. */
-const LISTED_MAX = 200;
+/** @typedef {import("./conflict-writes.js").Decision} Decision */
+/** @typedef {(decision: Decision) => Promise<void>} Decide */
+
 /** @type {Record<string, string>} */
-const ASKED = {
+const QUESTIONS = {
   "update-delete": "A delete conflicts with a concurrent update. Which is correct?",
   unique: "Several keys have the same value in a unique field. Which key should keep the value?",
   reference: "These keys reference a Document that does not exist.",
+  revisions: "This document has conflicting revisions. Which is correct? The others will be deleted.",
 };
 
-const settle = (/** @type {object} */ body) => /** @type {Promise<Settled>} */ (ask("POST", "conflicts/settle", { body }));
-
-/**
- * @param {string} id
- * @param {HTMLElement} detail where the outcome is shown
- * @param {() => void} onChange
- */
-export async function question(id, detail, onChange) {
-  const asked = /** @type {Question} */ (await ask("GET", `conflicts/${id}/question`));
-  const { conflict, tag = "" } = asked;
-  const { collection, key, field, kind, versions } = conflict;
-  const keys = conflict.keys === undefined ? [key] : versions.map((one) => one.key ?? "");
-  const mayAnswer = tag !== "" && keys.every((one) => mayWrite(collection, one)) && (kind !== "revisions" || !session.me.closed || Boolean(session.me.administration));
-
-  /** @param {Reply} reply @param {{reply: Reply, verb: string}} [alike] what the same is for others */
-  const answer = async (reply, alike) => {
-    const [skipped] = (await settle({ collection, places: [{ id, tag }], ...reply })).skipped;
-    if (skipped) throw new Error(`Not resolved: ${skipped.reason}. Select the conflict again to see the current versions.`);
-    const others = alike && later(() => othersOf(conflict, alike.reply, alike.verb, onChange));
-    fill(detail, card([badge("good", "Resolved"), " ", name(key + (field ?? ""))], muted("The resolution replicates to all regions."), others));
-    detail.focus();
-    onChange();
+/** @param {string} id @param {() => void} onChange @param {() => Child} nextButton */
+export function question(id, onChange, nextButton) {
+  const box = element("div.stack", { tabindex: -1 });
+  const load = (/** @type {() => Child} */ ifGone) =>
+    later(async () => {
+      if (!/^[\da-f]{32}$/i.test(id)) throw new Error("This link is invalid: a conflict ID has 32 hexadecimal digits.");
+      try {
+        return show(await readConflict(id));
+      } catch (error) {
+        if (error instanceof Problem && error.status === 404) return ifGone();
+        throw error;
+      }
+    });
+  const reload = () => fill(box, load(notFound));
+  const show = (/** @type {ConflictDetail} */ detail) => {
+    const { conflict } = detail.question;
+    const failure = element("div.stack", { tabindex: -1 });
+    /** @type {Decide} */
+    const decide = async (decision) => {
+      try {
+        if (!(await resolve(detail, decision))) return;
+      } catch (error) {
+        // The rest stays, so that a draft is not lost.
+        fill(failure, element("p.failure", { role: "alert" }, /** @type {Error} */ (error).message), element("div.row", {}, button("Reload the conflict", () => (reload(), box.focus()))));
+        return failure.focus();
+      }
+      const { reply, version } = decision;
+      const others = detail.question.tag && !detail.isLegacy && !("value" in reply) && similar(conflict, version ? { take: version.region } : reply, onChange);
+      fill(box, card([badge("good", "Saved"), " ", placeName(conflict)], muted("The resolution replicates to all regions."), nextButton(), others), load(() => unrecorded(conflict, decision)));
+      box.focus();
+      onChange();
+    };
+    return [summary(detail, decide), failure, otherActions(detail, decide)];
   };
-  const taking = (/** @type {Version} */ one) => {
-    const take = one.key ?? (kind === "revisions" && isObject(one.value) ? String(one.value._rev) : one.dot);
-    const verb = `Keep the version from ${one.region}`;
-    return mayAnswer && kind !== "reference" && button(verb, () => answer({ take }, { reply: { take: one.region }, verb }), "primary");
-  };
-  const deleting = conflict.keys !== undefined ? "Remove the field" : field ? "Delete the field" : "Delete the key";
-  return [
-    card(
-      tag ? (conflict.resolved ? "The policy resolved this conflict. You can override the result." : (ASKED[kind] ?? "Multiple versions found. Which is correct?")) : "This conflict is resolved.",
-      element("p", {}, collection, " · ", name(key + (field ?? "")), element("span.muted", {}, ` · ${kind} · ${conflict.policy} · `, moment(conflict.detected))),
-      conflict.failure && element("p.failure", {}, `The merge function failed: ${conflict.failure}`),
-      element(
-        "div.versions",
-        {},
-        "base" in conflict && element("div.version", {}, element("h3", {}, "Base"), muted("The value before the concurrent writes"), value({ value: conflict.base })),
-        versions.toSorted((a, b) => a.region.localeCompare(b.region)).map((one) => version(one, conflict, taking(one))),
-      ),
-    ),
-    mayAnswer && card("Other resolutions", merging(asked, answer), element("div.row", {}, button(deleting, () => answer({ delete: true }, { reply: { delete: true }, verb: deleting }), "danger"))),
-  ];
-}
-
-/** @param {Version} one @param {Conflict} conflict @param {Child} taking */
-function version(one, conflict, taking) {
-  const short = (/** @type {Json} */ json) => (json === undefined ? "(not set)" : JSON.stringify(json).replace(/^(.{80}).+/su, "$1…"));
-  const other = conflict.versions.length === 2 ? conflict.versions.find((any) => any !== one)?.value : undefined;
-  const hasBase = "base" in conflict;
-  const was = hasBase ? conflict.base : other;
-  const changed = isObject(was) && isObject(one.value) ? changes(was, one.value).filter(({ path }) => hasBase || !path.startsWith("/_rev")) : [];
-  const line = (/** @type {ReturnType<typeof changes>[0]} */ { path, was: before, now }) =>
-    element("li", {}, name(path), " ", hasBase && [element("del", {}, short(before)), " → "], element("ins", {}, short(now)));
-  return element(
-    "div.version",
-    {},
-    element("h3", {}, one.key === undefined ? one.region : [name(one.key), ` in ${one.region}`], " ", one.wins && badge("good", "Current")),
-    muted(moment(one.time)),
-    one.deleted ? element("p", {}, "Deleted") : value(one),
-    changed.length > 0 && [muted(hasBase ? "Changed fields" : "Fields that differ"), element("ul.changes", {}, changed.slice(0, LISTED_MAX).map(line))],
-    taking,
-  );
-}
-
-/** @param {Question} asked @param {(reply: Reply, alike?: {reply: Reply, verb: string}) => Promise<void>} answer */
-function merging(asked, answer) {
-  const { conflict, bothChanged } = asked;
-  if (conflict.kind === "unique") return false;
-  const text = "suggestion" in asked ? pretty(asked.suggestion) : conflict.kind === "reference" ? "{}" : "";
-  const area = editor(text.length > SHOWN_MAX ? "" : text);
-  const isMerged = "suggestion" in asked && bothChanged.length === 0;
-  const label = conflict.kind === "reference" ? "The missing Document, as JSON" : isMerged ? "Merged value, as JSON" : "New value, as JSON";
-  const write = () => (isMerged && area.value === text ? answer({ take: "merge" }, { reply: { take: "merge" }, verb: "Merge" }) : answer({ value: typed(area.value) }));
-  const open = bothChanged.filter(Boolean).slice(0, LISTED_MAX);
-  return form(isMerged ? "Merge" : "Write value", write, labelled(label, area), open.length > 0 && muted("The suggestion uses the later version of ", name(open.join(", ")), ". Review these fields."));
-}
-
-/**
- * Counts first, and then settles exactly what was counted.
- * @param {Conflict} like @param {Reply} reply @param {string} verb @param {() => void} onChange
- */
-async function othersOf({ collection, kind, field = "" }, reply, verb, onChange) {
-  /** @type {Map<string, Place>} */
-  const found = new Map();
-  /** @type {Map<string, Skipped>} */
-  const left = new Map();
-  let since;
-  do {
-    const page = await settle({ collection, kind, field, since, limit: PAGE, dryRun: true, ...reply });
-    for (const one of page.places) found.set(`${one.tag} ${one.key}`, one);
-    for (const one of page.skipped) left.set(one.key, one);
-    since = page.next;
-  } while (since);
-  const [places, box] = [[...found.values()], element("div.stack")];
-  const outcome = { settled: 0, skipped: /** @type {Skipped[]} */ ([]) };
-  const settleAll = async () => {
-    while (places.length > 0) {
-      const page = await settle({ collection, places: places.slice(0, PAGE), ...reply });
-      places.splice(0, PAGE);
-      outcome.settled += page.settled;
-      outcome.skipped.push(...page.skipped);
-      fill(progress, `${outcome.settled.toLocaleString("en")} resolved.`);
-    }
-    fill(box, progress, skips(outcome.skipped, "skipped"));
-    progress.focus();
-    onChange();
-  };
-  const progress = element("p", { role: "status", tabindex: -1 }, `${counted(places.length, "other conflict")} of this kind in ${collection} can be resolved the same way.`);
-  fill(box, progress, places.length > 0 && element("div.row", {}, button(`${verb} in all ${places.length.toLocaleString("en")}`, settleAll, "primary")), skips([...left.values()], "cannot be resolved this way"));
+  reload();
   return box;
 }
 
-/** @param {Skipped[]} all @param {string} verb */
-function skips(all, verb) {
-  const lines = all.slice(0, LISTED_MAX).map(({ key, field, reason }) => element("li", {}, name(key + (field ?? "")), `: ${reason}`));
-  return all.length > 0 && [element("h3", {}, `${all.length.toLocaleString("en")} ${verb}`), element("ul", {}, lines), all.length > lines.length && muted(`Showing the first ${lines.length}.`)];
+const notFound = () =>
+  card("Conflict not found", muted("You may lack permission to read this conflict, or it has not reached this region, or its ledger row has expired. Constraint and revision conflicts leave the ledger once they are resolved."));
+
+const dataLink = (/** @type {string} */ collection, /** @type {string} */ key) => element("a", { href: at("Data", { collection, key }) }, "View the key");
+const panel = (/** @type {Child} */ title, /** @type {Child[]} */ ...children) => element("div.conflict-panel", {}, element("h3", {}, title), children);
+
+/** The result of a resolution that removed its ledger row. @param {Conflict} conflict @param {Decision} decision */
+function unrecorded(conflict, { reply, version }) {
+  const result = version ?? (reply.delete ? { deleted: true } : reply);
+  const link = conflict.kind !== "reference" && dataLink(conflict.collection, version?.key ?? conflict.key);
+  return card("Result", muted("Resolved by you on ", moment(new Date().toISOString()), ". ", link), version?.key && muted("Kept in ", name(version.key)), showValue(result, undefined));
+}
+
+/** @param {ConflictDetail} detail @param {Decide} decide */
+function summary(detail, decide) {
+  const { question: { conflict, tag }, current, resolution } = detail;
+  const { id, collection, kind, key, keys, versions } = conflict;
+  const type = collectionOf(conflict)?.type;
+  const title = [placeName(conflict), " ", conflict.resolved ? badge("good", "Resolved") : badge("warn", "Open")];
+  const links = element("div.row", {}, keys === undefined && dataLink(collection, key), element("a", { href: at("Conflicts", { id }) }, "Permalink"));
+  const facts = element("div.bar", {}, muted(`${collection} · ${kind} · ${conflict.policy} · `, moment(conflict.detected)), links);
+  if (kind === "drop") {
+    return card(title, facts, element("p", {}, `The collection was dropped in ${versions[0]?.region}, which discarded at least ${counted(keys ?? 0, "concurrent write")}. The ledger does not keep their values.`));
+  }
+  const displayed = resolution ? [resolution.result ?? {}] : versions;
+  const base = "base" in conflict ? { value: conflict.base } : undefined;
+  return card(
+    title,
+    facts,
+    conflict.failure && element("p.failure", {}, "The merge function failed: ", name(conflict.failure)),
+    resolution ? showResolution(resolution, conflict.policy, type) : !conflict.resolved && element("p", {}, QUESTIONS[kind] ?? "Multiple versions found. Which is correct?"),
+    current && !displayed.some((one) => isSame(one, current)) && panel("Current value", tag ? type === "Mixed" && !current.deleted && muted("Includes increments.") : muted("The value was changed after the conflict."), showValue(current, type)),
+    type === "Document" && !conflict.field && muted("Each version shows only the fields that were written."),
+    element("div.conflict-versions", {}, showVersions(detail, base, decide)),
+    keys !== undefined && keys > versions.length && muted(`Showing ${versions.length} of ${counted(keys, "key")}. An action changes only the keys shown.`),
+    base && element("details", {}, element("summary", {}, "Base: the value before the concurrent writes"), showValue(base, type)),
+  );
+}
+
+/** @param {ConflictResolution} resolution @param {string} policy @param {string | undefined} type */
+function showResolution({ by, time, region, user, result }, policy, type) {
+  const author = by === "policy" ? `the policy ${policy}` : by === "function" ? "the merge function" : user ? name(user) : "a write";
+  return panel("Result", muted("Resolved by ", author, region && ` in ${region}`, " on ", moment(time)), result ? showValue(result, type) : muted("The ledger does not have the result."));
+}
+
+/** @param {ConflictDetail} detail @param {Value | undefined} base @param {Decide} decide */
+function showVersions({ question: { conflict, tag }, actions, current }, base, decide) {
+  const { collection, versions } = conflict;
+  const type = collectionOf(conflict)?.type;
+  const takes = actions.filter(({ action }) => action === "take");
+  const show = (/** @type {Version} */ version, /** @type {number} */ index) => {
+    const { key, region, time } = version;
+    const { take, rejection } = takes[versions.indexOf(version)] ?? {};
+    const isAmbiguous = versions.some((one) => one !== version && one.region === region);
+    const label = key === undefined ? `${tag ? "Keep" : "Restore"} ${isAmbiguous ? `version ${index + 1}` : "the version"} from ${region}` : `Keep the value in ${key}`;
+    // A row's winner can lose to a third version.
+    const isCurrent = tag && (current && versions.length > 2 ? conflict.resolved && isSame(version, current) : version.wins);
+    return panel(
+      [key !== undefined && [name(key), " in "], region, " ", isCurrent && badge("good", "Winner")],
+      muted(moment(time), key !== undefined && [" · ", dataLink(collection, key)]),
+      showValue(version, type, base ?? versions.find((one) => one !== version && !one.deleted), Boolean(base)),
+      rejection ? rejection.reason !== "Forbidden" && conflict.kind !== "reference" && muted(`Unavailable: ${rejection.detail}.`) : take && button(label, () => decide({ label, reply: { take }, version }), tag ? "primary" : ""),
+    );
+  };
+  return versions.toSorted((a, b) => a.region.localeCompare(b.region)).map(show);
+}
+
+/** @param {ConflictDetail} detail @param {Decide} decide */
+function otherActions(detail, decide) {
+  const { actions, question: { conflict, suggestion } } = detail;
+  const isAllowed = (/** @type {string} */ wanted) => actions.some(({ action, rejection }) => action === wanted && !rejection);
+  const obstacles = new Set(actions.flatMap(({ action, rejection }) => (rejection && (rejection.reason === "Forbidden" || action === "delete") ? [rejection.detail] : [])));
+  const notes = [...obstacles].map((reason) => muted(`Not allowed: ${reason}.`));
+  if (actions.every(({ rejection }) => rejection)) return notes.length > 0 && card("You cannot resolve this conflict", notes);
+
+  const { fields, read, mediaType } = valueEditor(detail);
+  const writing = conflict.kind === "reference" ? "Create the Document" : "Write value";
+  const deleting = conflict.keys !== undefined ? "Remove the field from these keys" : conflict.field ? "Delete the field" : "Delete the key";
+  const merge = () => decide({ label: "Merge", reply: { take: "merge" } });
+  const merged = () => showValue({ value: suggestion }, collectionOf(conflict)?.type, "base" in conflict ? { value: conflict.base } : undefined, true);
+  const canMerge = isAllowed("merge") && suggestion !== undefined;
+  const editing = form(writing, () => decide({ label: writing, reply: { value: read() }, mediaType }), fields);
+  return card(
+    "Other resolutions",
+    canMerge && panel("Merged value", muted("The changes do not overlap."), merged(), button("Merge", merge, "primary")),
+    isAllowed("value") && element("details", { open: !canMerge && !conflict.resolved }, element("summary", {}, "Enter a value"), editing),
+    isAllowed("delete") && element("div.row", {}, button(deleting, () => decide({ label: deleting, reply: { delete: true } }), "danger")),
+    notes,
+  );
 }

@@ -18,6 +18,8 @@ macro_rules! files {
 const FILES: &[(&str, &str)] = files![
     "advice.js" "api.js" "confirm.js" "conflicts.js" "data.js" "element.js" "host.json" "icon.svg" "index.html" "json.js" "main.js" "map.js"
     "parts.js" "people.js" "question.js" "runbook.js" "session.js" "sso.js" "store.js" "style.css" "value.js"
+    "conflict-bulk.js" "conflict-editor.js" "conflict-filters.js" "conflict-list.js" "conflict-reads.js" "conflict-values.js"
+    "conflict-writes.js" "conflicts.css" "jsdiff.js" "text-diff.js"
 ];
 
 /// The answer for a path below `console/`.

@@ -49,7 +49,7 @@ test("the tour, by hand: cut, write on both sides, heal, and decide", WITH_BROWS
   await store.settle();
   await page.follow("Conflicts");
   await page.follow("Resolved");
-  await page.shows("The policy resolved this conflict");
+  await page.shows("Resolved by the policy");
   await page.press("Keep the version from eu");
   await until("all show it", async () => (await store.call("GET", "us", "/v1/collections/pages/keys/home")) === "Hello from Europe");
 });
@@ -95,7 +95,7 @@ test("sixteen regions are a table", WITH_BROWSER, async (t) => {
   await page.getByRole("group", { name: "Regions" }).getByText("Unknown", { exact: true }).waitFor();
 });
 
-test("of 1,000 conflicts of two kinds, one is settled by a click and the rest of its kind by another", WITH_BROWSER, async (t) => {
+test("of 1,000 conflicts of two kinds, one is resolved, and then the rest of its kind in the same way", WITH_BROWSER, async (t) => {
   const store = await shop(t);
   const [expiresAt, order] = ["2099-01-01T00:00:00.000Z", { customer: "Ann", items: { tea: 1, milk: 1 }, address: "1 Reef Road", gift: false }];
   const keys = many(1000, (n) => `order-${1000 + n}`);
@@ -105,19 +105,21 @@ test("of 1,000 conflicts of two kinds, one is settled by a click and the rest of
     await store.write("us", "orders", keys.slice(0, 500).map((key) => ({ key, put: { ...order, address: "7 Lagoon Lane", gift: true }, expiresAt })));
     await store.write("us", "orders", keys.slice(500).map((key) => ({ key, delete: true })));
   });
-  const page = await visit(t, `${store.servers.eu}/console#Conflicts`);
+  const page = await visit(t, `${store.servers.eu}/console#Conflicts?kind=write-write`);
   await page.shows("Which is correct?");
   await page.shows("/items/tea");
-  assert.deepEqual(JSON.parse(await page.getByLabel("Merged value").inputValue()), { ...order, items: { tea: 3, milk: 1 }, address: "7 Lagoon Lane", gift: true });
-  await inspect(page, "conflicts");
+  assert.deepEqual(JSON.parse(await page.getByLabel("New value").inputValue()), { ...order, items: { tea: 3, milk: 1 }, address: "7 Lagoon Lane", gift: true });
+  await inspect(page, "fields");
   await page.press("Keep the version from us");
-  await page.shows("499 other conflicts");
+  await page.press(/similar conflicts/);
+  await page.shows("applies to 499 conflicts");
   await inspect(page);
   const changed = (await store.open("kind=write-write")).slice(0, 2).map(({ key }) => key);
   await store.write("eu", "orders", changed.map((key) => ({ key, put: "meanwhile" })));
-  await page.press("Keep the version from us in all 499");
-  await page.shows("497 resolved.");
-  for (const key of changed) await page.shows(`${key}: the conflict has changed since it was read`);
+  await page.press("Apply to 499 conflicts");
+  await page.confirm();
+  await page.shows("Resolved 497 of 499 conflicts.");
+  for (const key of changed) await page.getByRole("row", { name: `${key} the conflict has changed since it was read` }).waitFor();
 
   await store.settle();
   await store.atoll("eu", "verify");
@@ -126,11 +128,12 @@ test("of 1,000 conflicts of two kinds, one is settled by a click and the rest of
   const found = items.map((item) => (changed.includes(item.key) ? item.value : `${item.value.address} ${item.expiresAt}`));
   assert.deepEqual(new Set(found), new Set(["meanwhile", `7 Lagoon Lane ${expiresAt}`]));
 
-  await page.getByRole("button", { name: /update-delete/ }).first().click();
+  await page.getByLabel("Kind").selectOption("update-delete");
   await page.shows("A delete conflicts with a concurrent update");
-  await store.write("us", "orders", [{ key: await page.locator(".choice[aria-current] .name").textContent(), put: "meanwhile" }]);
+  await store.write("us", "orders", [{ key: await page.locator(".conflict-list [aria-current] .name").textContent(), put: "meanwhile" }]);
   await store.settle();
   await page.press("Delete the key");
+  await page.confirm();
   await page.shows("Not resolved: the conflict has changed since it was read");
   await page.follow("Advice");
   await page.shows("A Document prevents");
@@ -212,10 +215,11 @@ test("values survive editing, and nothing that is stored runs", WITH_BROWSER, as
   await page.follow("Advice");
   await page.shows("Hot keys");
   await page.follow("Open");
-  for (const [kind, answer] of [[/unique/, "Keep the version from eu"], [/revisions/, "Keep the version from us"], [/articles/, "Write value"]]) {
-    await page.press(kind);
+  for (const [kind, answer] of [[/unique/, `Keep the value in eu${MARKUP}`], [/revisions/, "Keep the version from us"], [/articles/, "Write value"]]) {
+    await page.follow(kind);
     await inspect(page);
     await page.press(answer);
+    if (kind.test("unique")) await page.confirm();
     await page.shows("The resolution replicates to all regions.");
   }
   await page.shows("No open conflicts.");
@@ -244,7 +248,7 @@ test("people sign in, see what they may, and keep what they typed", WITH_BROWSER
   const buttons = () => page.locator("main button:not(.choice)").allTextContents();
   await page.follow("Conflicts");
   await page.shows("Which is correct?");
-  assert.deepEqual(await buttons(), []);
+  assert.deepEqual(await page.getByRole("main").getByRole("button").allTextContents(), ["Search"]);
   await page.goto(`${store.servers.eu}/console/#Data?collection=orders&key=1`);
   await page.shows("This key has conflicting versions");
   assert.deepEqual(await buttons(), ["Find", "Open"]);
