@@ -173,7 +173,7 @@ crds: build ## write crds/, docs/manifest.md and docs/commands.md from the code
 
 # Alone it runs the suite that is part of `atoll`. PEERS, AGAINST or PART runs bench/, which compares by turns.
 WITH_PEERS := $(if $(filter-out 0 no,$(PEERS)),--peers)
-bench: setup ## make a release build and run the benchmarks; PEERS=1 AGAINST=program PART=writes|region|large|reads|growth|counts|recovery|rules|couch|views|copies|live|access|majority|sdk|redis|wan|sizing BENCH_ARGS="…"
+bench: setup ## make a release build and run the benchmarks; PEERS=1 AGAINST=program PART=writes|region|large|reads|growth|counts|recovery|rules|couch|views|copies|live|access|console|majority|sdk|redis|wan|sizing BENCH_ARGS="…"
 	$(CARGO_RELEASE)
 ifeq ($(WITH_PEERS)$(AGAINST)$(PART),)
 	"$(CARGO_TARGET_DIR)/release/atoll" bench --suite $(BENCH_ARGS)
@@ -183,6 +183,9 @@ else ifeq ($(PART),views)
 	ATOLL="$(CARGO_TARGET_DIR)/release/atoll" node tests/compat/couchdb/bench.mjs
 else ifeq ($(PART),access)
 	ATOLL="$(CARGO_TARGET_DIR)/release/atoll" node tests/features/access/bench.mjs
+else ifeq ($(PART),console)
+	@tests/support/install features/console
+	ATOLL="$(CARGO_TARGET_DIR)/release/atoll" node tests/features/console/bench.mjs $(BENCH_ARGS)
 else ifeq ($(PART),redis)
 	tests/compat/redis/install
 	ATOLL="$(CARGO_TARGET_DIR)/release/atoll" node tests/compat/redis/bench.mjs

@@ -1,17 +1,19 @@
 // The frame: the header, the page that the address names, and hearing the store while somebody looks.
 import { ask, connection } from "./api.js";
+import { backups } from "./backups.js";
 import { conflicts } from "./conflicts.js";
 import { data } from "./data.js";
 import { element, fill, update } from "./element.js";
+import { nodes } from "./nodes.js";
 import { button, labelled, muted, notify, select } from "./parts.js";
 import { people } from "./people.js";
-import { begin, hear, isSignedOut, session, signIn } from "./session.js";
+import { begin, currentRegion, hear, isSignedOut, session, signIn } from "./session.js";
 import { relaySsoResponse } from "./sso.js";
 import { health, store } from "./store.js";
 
 const HEARD_EVERY_MS = 2000;
 /** @type {Map<string, Page>} */
-const PAGES = new Map(Object.entries({ Store: store, Conflicts: conflicts, Data: data, Users: people }));
+const PAGES = new Map(Object.entries({ Store: store, Conflicts: conflicts, Data: data, Nodes: nodes, Backups: backups, Users: people }));
 const [header, main] = /** @type {[HTMLElement, HTMLElement]} */ ([document.querySelector("header"), document.querySelector("main")]);
 let current = "Store";
 /** @type {ReturnType<Page>} */
@@ -28,7 +30,7 @@ function showHeader() {
     location.reload();
   };
   const maySignIn = !host.regions && (isSignedOut() || (me.closed && !me.name));
-  document.title = [current, storeName, "Atoll"].filter(Boolean).join(" · ");
+  document.title = [current, storeName, currentRegion(), "Atoll"].filter(Boolean).join(" · ");
   update(
     header,
     element("div.brand", {}, element("img", { src: "icon.svg", alt: "", width: 26, height: 26 }), "Atoll", storeName && element("span.muted", {}, storeName)),
@@ -37,7 +39,7 @@ function showHeader() {
       "div.tools",
       {},
       health(),
-      regions && labelled("Region", regions),
+      regions ? labelled("Region", regions) : session.region && element("span", {}, element("span.muted", {}, "Region "), element("strong", {}, session.region)),
       maySignIn ? button("Sign in", signIn, "primary") : me.by === "cookie" || me.by === "jwt" ? button(`Sign out ${me.name}`, signOut) : false,
     ),
   );
@@ -48,6 +50,8 @@ function show() {
   // Links from 0.3.0 call the Users page "People".
   current = PAGES.has(page) ? page : page === "People" ? "Users" : "Store";
   const content = element("div.stack");
+  // A confirmation must not outlive the page that asked for it.
+  for (const dialog of document.querySelectorAll("dialog")) if (dialog.role === "alertdialog") dialog.close();
   fill(main, element("h1", { tabindex: -1 }, current), content);
   refresh = PAGES.get(current)?.(content, new URLSearchParams(query));
   showHeader();

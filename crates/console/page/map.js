@@ -6,6 +6,8 @@ import { badge, span, table } from "./parts.js";
 export const MAPPED_MAX = 7;
 const [WIDTH, HEIGHT, RADIUS, BEND] = [560, 380, 34, 26];
 
+export const isDown = (/** @type {Link} */ { state, silentSeconds }) => state !== "Standby" && state !== "CatchingUp" && (state !== "Streaming" || silentSeconds !== undefined);
+
 /** @param {Link} link @returns {{tone: Tone, text: string}} */
 function stateOf({ state, lagSeconds, silentSeconds }) {
   if (state === "Streaming" && silentSeconds !== undefined) return { tone: "unknown", text: "No response" };

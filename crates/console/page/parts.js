@@ -4,6 +4,7 @@ import { pretty } from "./json.js";
 
 /** Of what is shown and edited; more is offered as a download. */
 export const SHOWN_MAX = 64 << 10;
+const EXCERPT_MAX = 120;
 /** Colour is never the only sign. */
 const SIGNS = { good: "✓", warn: "!", bad: "✕", unknown: "?" };
 
@@ -16,6 +17,12 @@ export function span(seconds) {
   return seconds < 7200 ? `${Math.round(seconds / 60)} min` : seconds < 172_800 ? `${Math.round(seconds / 3600)} h` : `${Math.round(seconds / 86_400)} days`;
 }
 
+/** @param {number} bytes */
+export function size(bytes) {
+  const power = Math.min(Math.floor(Math.log2(Math.max(bytes, 1)) / 10), 4);
+  return `${(bytes / 1024 ** power).toLocaleString("en", { maximumFractionDigits: 1 })} ${["B", "KiB", "MiB", "GiB", "TiB"][power]}`;
+}
+
 export const moment = (/** @type {string} */ time) => element("time", { datetime: time, title: time }, new Date(time).toLocaleString([], { dateStyle: "medium", timeStyle: "medium" }));
 
 /** The address of a page. @param {string} page @param {Record<string, string>} query */
@@ -26,11 +33,13 @@ export const badge = (tone, text) => element(`span.badge.${tone}`, {}, element("
 
 /** A user's text, which cannot reorder what stands around it. @param {string} text */
 export const name = (text) => element("bdi.name", {}, text);
+export const excerpt = (/** @type {string} */ text) => name(text.length > EXCERPT_MAX ? `${text.slice(0, EXCERPT_MAX).toWellFormed()}…` : text);
 
 /** @param {Child} title @param {Child[]} children */
 export const card = (title, ...children) => element("section.card", { "data-key": typeof title === "string" && title }, element("h2", {}, title), children);
 
 export const muted = (/** @type {Child[]} */ ...text) => element("p.muted", {}, text);
+export const failure = (/** @type {Error} */ error) => element("p.failure", { role: "alert" }, error.message);
 export const code = (/** @type {string} */ text) => element("pre", {}, text);
 
 /** The first cell of a row is its header. @param {string} label @param {string[]} heads @param {Child[][]} rows */
@@ -39,6 +48,9 @@ export function table(label, heads, rows) {
   const head = element("thead", {}, element("tr", {}, heads.map((text) => element("th", { scope: "col" }, text))));
   return element("div.scroll", { tabindex: 0, role: "group", "aria-label": label }, element("table", {}, head, element("tbody", {}, rows.map(row))));
 }
+
+/** A table whose rows stay on one line where possible. @type {typeof table} */
+export const records = (label, heads, rows) => element("div.records", {}, table(label, heads, rows));
 
 /** @param {string} label @param {HTMLElement} control */
 export const labelled = (label, control) => element("label", {}, element("span", {}, label), control);
@@ -89,7 +101,7 @@ export const form = (verb, deed, ...children) => element("form", { onsubmit: gua
 /** A box with what `load` answers, or why it failed. @param {() => Promise<Child>} load */
 export function later(load) {
   const box = element("div.stack", {}, muted("Loading…"));
-  load().then((loaded) => fill(box, loaded), (error) => fill(box, element("p.failure", { role: "alert" }, error.message)));
+  load().then((loaded) => fill(box, loaded), (error) => fill(box, failure(error)));
   return box;
 }
 

@@ -1,8 +1,10 @@
 // People: who you are, all users with their rights and tokens, and who was refused.
 import { ask } from "./api.js";
+import { confirmAction } from "./confirm.js";
 import { element, fill } from "./element.js";
-import { pretty, typed } from "./json.js";
+import { changes, pretty, typed } from "./json.js";
 import { badge, button, card, choice, code, counted, editor, form, input, labelled, later, moment, muted, name, notify, pages, table } from "./parts.js";
+import { confirmUserRemoval, pendingRemovals } from "./removals.js";
 import { session } from "./session.js";
 
 const FIRST_SPEC = { permissions: [{ collections: ["pages"], keys: "", verbs: ["Read"] }] };
@@ -18,7 +20,7 @@ export function people(main) {
     me.closed && rights(me),
   );
   const [list, detail] = [element("div"), element("div.stack", { tabindex: -1 })];
-  const show = (/** @type {string} */ user) => fill(detail, later(() => userCard(user, (isGone) => (isGone ? fill(detail) : show(user), grants() && showList()))));
+  const show = (/** @type {string} */ user) => fill(detail, later(() => userCard(user, (isGone) => (isGone ? fill(detail) : show(user), grants() && (showList(), removals.refresh()), detail.focus()))));
   const showList = () => {
     const item = (/** @type {User} */ user) =>
       choice(() => (show(user.name), detail.focus()), name(user.name), element("span.muted", {}, user.administration ? `Administration level: ${user.administration}` : counted(user.tokens.length, "token")));
@@ -30,8 +32,9 @@ export function people(main) {
   };
   if (!grants()) {
     if (me.name && me.users.includes(me.name)) show(me.name);
-    return fill(main, you, detail);
+    return fill(main, you, detail, muted("You may not see other users, pending removals or denied requests. That needs the administration level Grant."));
   }
+  const removals = pendingRemovals();
   const fresh = input({ required: true });
   const create = async () => {
     const isThere = await ask("GET", pathOf(fresh.value)).then(() => true, (error) => (error.status === 404 ? false : Promise.reject(error)));
@@ -40,8 +43,9 @@ export function people(main) {
     showList();
   };
   fill(detail, muted("Select a user."));
-  fill(main, you, element("div.split", {}, card("Users", list, element("div.inline", {}, form("Add", create, labelled("New user name", fresh)))), detail), later(refusals));
+  fill(main, you, element("div.split", {}, card("Users", list, element("div.inline", {}, form("Add", create, labelled("New user name", fresh)))), detail), removals.card, later(refusals));
   showList();
+  return removals.refresh;
 }
 
 /** @param {{permissions?: Permission[], roles?: string[], administration?: string}} of */
@@ -52,6 +56,17 @@ function rights({ permissions = [], roles = [], administration }) {
     roles.length > 0 && element("p", {}, `Inherits the permissions of ${roles.join(", ")}.`),
     administration && element("p", {}, `Administration level: ${administration}.`),
   ];
+}
+
+/** The ways to authenticate as a user, apart from tokens. @param {User} user */
+function identityTable({ identities = [], hasPassword, versions }) {
+  const row = (/** @type {Identity} */ { serviceAccount, certificate, issuer, claims = {} }) => {
+    if (!issuer) return [serviceAccount ? "Service account" : "Client certificate", name(serviceAccount ?? certificate ?? "")];
+    const required = Object.entries(claims).map(([claim, value]) => `${claim} = ${value}`).join("\n");
+    return [["JWT from ", name(issuer)], required ? name(required) : "Any subject"];
+  };
+  const rows = [...(hasPassword ? [["Password", "The user’s name and password"]] : []), ...identities.map(row)];
+  return rows.length > 0 ? table("Identities", ["Identity", "Matches"], rows) : muted(versions ? "The identities depend on the conflicting versions." : "This user authenticates only with tokens.");
 }
 
 /** @param {string} userName @param {(isGone?: boolean) => void} onChange */
@@ -66,12 +81,21 @@ async function userCard(userName, onChange) {
   };
   const area = editor(specOf(user) === "{}" ? pretty(FIRST_SPEC) : specOf(user));
   const save = async () => {
+    const shown = (/** @type {Json} */ value) => (value === undefined ? "–" : name(JSON.stringify(value)));
+    const rows = changes(typed(specOf(user)), typed(area.value)).map(({ path, was, now }) => [path.slice(1) || "All", shown(was), shown(now)]);
+    const effects = ["The change applies in all regions, and to all users that inherit from this one.", rows.length > 0 && table("Changes", ["Setting", "Before", "After"], rows)];
+    if (!(await confirmAction(["Change the user ", name(userName), "?"], "Change user", ...effects))) return;
     if (specOf(await ask("GET", path)) !== specOf(user)) throw new Error("Not saved: the user was modified after you opened this form. Select the user again, and repeat your change.");
     await change("PUT", "", typed(area.value));
   };
   const tokens = element("div.stack");
+  const revoke = async (/** @type {string} */ id, /** @type {string | undefined} */ note) => {
+    const effect = element("p", {}, "Clients that use this token of ", name(userName), note && [" (", name(note), ")"], " will lose access in all regions. You cannot undo this.");
+    if (await confirmAction(`Revoke the token ${id}?`, "Revoke token", effect)) await change("DELETE", `/tokens/${id}`);
+  };
+  const remove = async () => (await confirmUserRemoval(user, rights(user), identityTable(user))) && change("DELETE", "");
   const token = (/** @type {Token} */ { id, note, expiresAt, session: isSession }) =>
-    [id, isSession ? "Session" : name(note ?? ""), expiresAt ? moment(expiresAt) : "Never", button("Revoke", () => confirm(`Revoke ${id}?`) && change("DELETE", `/tokens/${id}`))];
+    [id, isSession ? "Session" : name(note ?? ""), expiresAt ? moment(expiresAt) : "Never", button("Revoke", () => revoke(id, note))];
   const showTokens = (/** @type {Token[]} */ all, /** @type {Child} */ made) => fill(tokens, all.length > 0 && table("Tokens", ["Token", "Note", "Expires", "Actions"], all.map(token)), made);
   const [note, life] = [input(), input({ placeholder: "24h" })];
   const mint = async () => {
@@ -87,10 +111,12 @@ async function userCard(userName, onChange) {
     ...(user.warnings ?? []).map((warning) => element("p.failure", {}, `Warning: ${warning}.`)),
     user.managedBy && muted(`This user is managed by ${user.managedBy}. To change the user, edit the manifest.`),
     mayEdit && element("details", {}, element("summary", {}, "Edit permissions"), form("Save", save, labelled("StoreUser spec, as JSON", area))),
+    element("h3", {}, "Identities"),
+    identityTable(user),
     element("h3", {}, "Tokens"),
     tokens,
     element("div.inline", {}, form("Create token", mint, labelled("Note", note), labelled("Expires in", life))),
-    mayEdit && element("div.row", {}, button("Remove user", () => confirm(`Remove ${userName}?`) && change("DELETE", ""), "danger")),
+    mayEdit && element("div.row", {}, button("Remove user", remove, "danger")),
   );
 }
 

@@ -13,6 +13,8 @@ export const session = {
   me: { by: "anonymous", users: [], permissions: [], closed: true },
   /** @type {Overview | undefined} */
   overview: undefined,
+  /** The region of the node that serves the page. @type {string | undefined} */
+  region: undefined,
   heardAt: 0,
   /** Why the overview is not current. @type {Error | undefined} */
   silence: undefined,
@@ -24,13 +26,19 @@ export const session = {
 
 export async function hear() {
   try {
-    session.overview = /** @type {Overview} */ (await ask("GET", "overview", { isQuiet: true, withinMs: ANSWER_MS }));
+    const options = { isQuiet: true, withinMs: ANSWER_MS };
+    if (!currentRegion()) session.region = (await ask("GET", "status", options)).region;
+    session.overview = /** @type {Overview} */ (await ask("GET", "overview", options));
     [session.heardAt, session.silence] = [Date.now(), undefined];
     for (const { region, status } of session.overview.regions) if (status) session.known.set(region, { status, at: session.heardAt });
   } catch (error) {
     session.silence = /** @type {Error} */ (error);
   }
 }
+
+/** The region that serves reads and writes. */
+export const currentRegion = () => connection.region ?? session.region;
+export const regionNames = () => session.overview?.regions.map(({ region }) => region).join(", ");
 
 export const isSignedOut = () => session.silence instanceof Problem && session.silence.status === 401;
 

@@ -27,7 +27,7 @@ interface CollectionAdvice { collection: string; conflicts: number; keys: Hot[];
 
 interface Collection {
   name: string; type: string; conflicts?: { policy?: string };
-  rules?: { definition: { fields?: { path: string }[]; expiresAfter?: string; writes?: { at?: string } }; homes?: string[] };
+  rules?: { definition: { fields?: { path: string; references?: string }[]; expiresAfter?: string; writes?: { at?: string } }; homes?: string[] };
 }
 interface Status {
   compared?: { repaired: number };
@@ -39,15 +39,37 @@ interface Status {
   writesStopped?: { reason: string }; disk?: { usedBytes: number; sizeBytes: number }; backup?: { ageSeconds?: number; until?: string; problem?: string };
 }
 interface Link { from: string; to: string; state: string; lagSeconds?: number; silentSeconds?: number }
-interface Region { region: string; status?: Status; links?: Link[]; nodes?: unknown[]; error?: string }
-interface Finding { name: string; subject: string; summary: string; seconds?: number; evidence?: string[]; explains?: { summary: string }[]; remedies?: string[] }
+interface Region { region: string; status?: Status; links?: Link[]; nodes?: RegionNode[]; error?: string }
+interface Finding { name: string; subject: string; summary: string; seconds?: number; evidence?: string[]; explains?: { name: string; summary: string }[]; remedies?: string[] }
 interface Overview { findings: Finding[]; regions: Region[] }
 
+interface Unavailable { reason: string; detail: string }
+interface CollectionSummary {
+  name: string; type: string; writes: string; homes: string[]; indexes: string[]; counting: boolean; policy?: string;
+  keys?: number; bytes?: number; countedSecondsAgo?: number; openConflicts?: number; failure?: Unavailable;
+}
+interface CollectionTable { collections: CollectionSummary[]; restricted: boolean }
+interface RedisKey { type: string; length: number; tag: string; expiresAt?: string }
+interface RedisElement { name?: string; value?: string; truncated: boolean }
+interface ElementPage { redis: RedisKey; elements: RedisElement[]; next?: string }
+interface KeySummary { key: string; conflict?: string; redis?: RedisKey }
+interface KeyCopy { region: string; item?: Item; summary?: KeySummary; failure?: Unavailable }
+/** Applies a batch operation to a key. Asks first if there are conflicts at `paths`, the JSON Pointers that it overwrites. */
+type Write = (change: object, paths?: string[]) => Promise<void>;
+
+interface RegionNode { name: string; role: string; commandsBehind?: number; silentSeconds?: number }
+interface NodeSummary { name: string; version: string; uptimeSeconds?: number; disk?: Status["disk"]; memory?: { budgetBytes: number; residentBytes?: number; limitBytes?: number } }
+interface Archive {
+  archive: string; encrypted: boolean; from?: string; until?: string; backups: { name: string; time: string }[];
+  partial?: Record<string, string[]>; gaps?: { region: string; from: string; until: string }[];
+}
+
+interface Identity { serviceAccount?: string; certificate?: string; issuer?: string; claims?: Record<string, string> }
 interface Permission { collections: string[]; keys?: string; verbs: string[] }
 interface Me { name?: string; by: string; users: string[]; permissions: Permission[]; administration?: string; closed: boolean }
 interface Token { id: string; note?: string; expiresAt?: string; session?: boolean }
 interface User {
-  name: string; permissions?: Permission[]; roles?: string[]; administration?: string; identities?: object[]; limits?: object; versions?: unknown[];
+  name: string; permissions?: Permission[]; roles?: string[]; administration?: string; identities?: Identity[]; limits?: object; versions?: unknown[];
   managedBy?: string; hasPassword: boolean; warnings?: string[]; tokens: Token[];
 }
 interface Access {

@@ -1,10 +1,13 @@
 // Store: is it well, what is wrong, and how regions reach each other.
-import { ask } from "./api.js";
 import { element, update } from "./element.js";
-import { MAPPED_MAX, map, matrix } from "./map.js";
-import { at, badge, button, card, code, counted, muted, span, table } from "./parts.js";
+import { findingLink } from "./findings.js";
+import { MAPPED_MAX, isDown, map, matrix } from "./map.js";
+import { partitionControls } from "./partitions.js";
+import { at, badge, card, code, counted, muted, span, table } from "./parts.js";
 import { inline, runbook } from "./runbook.js";
-import { hear, isSignedOut, session } from "./session.js";
+import { isSignedOut, session } from "./session.js";
+
+const allLinks = () => session.overview?.regions.flatMap(({ links = [] }) => links).filter(({ state }) => state !== "Standby") ?? [];
 
 /** What is not known is never green. */
 export function health() {
@@ -12,30 +15,40 @@ export function health() {
   if (!overview || silence) return badge("unknown", isSignedOut() ? "Signed out" : "Unreachable");
   if (overview.findings.length > 0) return badge("bad", counted(overview.findings.length, "finding"));
   if (overview.regions.some(({ status }) => !status)) return badge("unknown", "Some regions unreachable");
+  const down = allLinks().filter(isDown).length;
+  if (down > 0) return badge("warn", `${counted(down, "link")} down`);
   return overview.regions.some(({ error }) => error) ? badge("unknown", "Health unknown") : badge("good", "Healthy");
 }
 
 /** @type {Page} */
-export function store(main) {
-  const show = () => update(main, content(show));
-  show();
-  return show;
+export function store(main, query) {
+  const show = () => update(main, content(partitions.render()));
+  const partitions = partitionControls(show);
+  const refresh = () => {
+    show();
+    partitions.refresh();
+  };
+  refresh();
+  // Runs after the frame has focused the page's heading.
+  if (query.get("focus") === "Links") queueMicrotask(() => /** @type {HTMLElement | null} */ (main.querySelector('[aria-label="Links"]'))?.focus());
+  return refresh;
 }
 
-/** @param {() => void} show */
-function content(show) {
-  const { overview, silence, heardAt, host } = session;
+/** @param {Child} cuts */
+function content(cuts) {
+  const { overview, silence, heardAt, me } = session;
   const stale = silence && element("p.failure", {}, silence.message, overview && ` Showing data from ${span((Date.now() - heardAt) / 1000)} ago.`);
   if (!overview) return stale;
   const regions = overview.regions.map((region) => (silence ? { region: region.region } : region));
   const names = regions.map(({ region }) => region);
-  const cuts = host.isDev && element("div.row", { role: "group", "aria-label": "Simulate a network partition" }, names.map((name) => cutting(name, overview.regions, show)));
   const tables = [
     card("Links", muted("Replication lag from the source region (row) to the receiving region (column)."), matrix(regions, overview.findings)),
     card("Regions", table("Regions", ["Region", "State", "Nodes", "Lag", "Conflicts", "Disk", "Version"], regions.map(row))),
   ];
-  const mapped = () => element("div.atlas", {}, card("Map", map(regions, stateOf), cuts), element("div.stack", {}, tables));
-  return [stale, overview.findings.map(finding), figures(regions), names.length > MAPPED_MAX ? [tables, cuts] : mapped()];
+  const mapped = () => element("div.atlas", {}, card("Map", map(regions, regionState), cuts), element("div.stack", {}, tables));
+  const seesAll = !me.closed || me.administration || me.permissions.some(({ collections }) => collections.includes("*"));
+  const hidden = !seesAll && muted("You may not see findings about collections that your permissions do not cover.");
+  return [stale, hidden, overview.findings.map(finding), figures(regions), names.length > MAPPED_MAX ? [tables, cuts] : mapped()];
 }
 
 /** @param {Finding} one */
@@ -49,6 +62,7 @@ function finding({ name, subject, summary, seconds, evidence = [], explains = []
     remedies.length > 0 && element("h3", {}, "What to do"),
     remedies.map((remedy) => (/^(atoll|kubectl) /.test(remedy) ? code(remedy) : element("p", {}, inline(remedy)))),
     explains.length > 0 && element("details", { "data-key": "explains" }, element("summary", {}, `Root cause of ${counted(explains.length, "other finding")}`), list(explains.map((other) => other.summary))),
+    element("p", { "data-key": "link" }, findingLink(name, subject)),
     runbook(name),
   );
 }
@@ -57,7 +71,7 @@ function finding({ name, subject, summary, seconds, evidence = [], explains = []
 function figures(regions) {
   const heard = regions.flatMap(({ status }) => status ?? []);
   const isWhole = regions.every(({ status, error }) => status && status.leads !== false && !error);
-  const isCut = regions.some(({ links = [] }) => links.some(({ state }) => !["Streaming", "CatchingUp", "Standby"].includes(state)));
+  const isCut = regions.some(({ links = [] }) => links.some(isDown));
   const most = (/** @type {(status: Status) => number} */ of) => Math.max(...heard.map(of));
   const archive = most(({ backup }) => (backup ? (backup.ageSeconds ?? Infinity) : -1));
   // Only the archiving region knows the age. The others report their last contact with that region.
@@ -71,16 +85,20 @@ function figures(regions) {
     figure("Reachable regions", `${heard.length} of ${regions.length}`),
     figure("Maximum lag", isWhole && !isCut ? span(most(({ convergence }) => convergence.lagSeconds ?? 0)) : "Unknown"),
     figure("Open conflicts", element("a", { href: at("Conflicts") }, most(({ convergence }) => convergence.openConflicts).toLocaleString("en"))),
-    figure("Backup age", archive < 0 ? "No backups" : archive === Infinity || !hasWriter ? "Unknown" : span(archive)),
+    figure("Backup age", element("a", { href: at("Backups") }, archive < 0 ? "No backups" : archive === Infinity || !hasWriter ? "Unknown" : span(archive))),
     agreed.length > 0 && figure("Consensus leader", leader ?? "None"),
   );
 }
 
 /** @param {Region} region @returns {{tone: Tone, text: string}} */
-function stateOf({ region, status, error }) {
+export function regionState({ region, status, error }) {
   if (status?.writesStopped) return { tone: "bad", text: `Rejects writes: ${status.writesStopped.reason}` };
   const isNamed = session.overview?.findings.some(({ subject }) => subject.split(/[ ,]+/).includes(region));
   if (status && error) return { tone: isNamed ? "warn" : "unknown", text: "Incomplete status" };
+  const links = allLinks().filter(({ from, to }) => from === region || to === region);
+  if (status?.state === "Active" && links.length > 0 && links.every(isDown)) return { tone: "bad", text: "All links down" };
+  const allDown = (/** @type {"from" | "to"} */ end) => links.some((link) => link[end] === region) && links.every((link) => link[end] !== region || isDown(link));
+  if (status?.state === "Active" && (allDown("to") || allDown("from"))) return { tone: "warn", text: allDown("to") ? "Not receiving" : "Not sending" };
   if (status) return { tone: status.state === "Active" && !isNamed ? "good" : "warn", text: status.role === "ReadOnly" ? `${status.state}, read-only` : status.state };
   const byOthers = [...session.known.values()].flatMap(({ status: other, at: then }) =>
     other.peers.flatMap((peer) => (peer.region === region && peer.heardSecondsAgo !== undefined ? [then - 1000 * peer.heardSecondsAgo] : [])),
@@ -91,20 +109,8 @@ function stateOf({ region, status, error }) {
 
 /** Of a silent region, the figures that it last told. @param {Region} region */
 function row(region) {
-  const [{ tone, text }, last] = [stateOf(region), session.known.get(region.region)?.status];
+  const [{ tone, text }, last] = [regionState(region), session.known.get(region.region)?.status];
   const disk = last?.disk && `${Math.round((100 * last.disk.usedBytes) / last.disk.sizeBytes)} %`;
   const figures = [region.nodes?.length || undefined, last && (last.leads === false ? "Unknown" : span(last.convergence.lagSeconds ?? 0)), last?.convergence.openConflicts.toLocaleString("en"), disk, last?.version];
   return [region.region, badge(tone, text), ...figures.map((figure) => element(region.status ? "span" : "span.muted", {}, figure ?? "–"))];
-}
-
-/** A cut is all links from and to a region, paused. @param {string} name @param {Region[]} regions @param {() => void} show */
-function cutting(name, regions, show) {
-  const own = regions.flatMap(({ links = [] }) => links).filter(({ from, to, state }) => [from, to].includes(name) && state !== "Standby");
-  const isCut = own.length > 0 && own.every(({ state }) => state === "Paused");
-  const pairs = regions.flatMap(({ region }) => (region === name ? [] : [{ from: region, to: name }, { from: name, to: region }]));
-  return button(isCut ? `Heal ${name}` : `Partition ${name}`, async () => {
-    await Promise.all(pairs.map(({ from, to }) => ask("POST", `links/${from}:${to}/${isCut ? "resume" : "pause"}`, { region: to })));
-    await hear();
-    show();
-  });
 }

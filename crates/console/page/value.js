@@ -1,50 +1,50 @@
 // One key, shown and changed as its type has it. Keys go in bodies, since an address cannot hold every one.
-import { Problem, ask, request } from "./api.js";
-import { element, fill } from "./element.js";
+import { ask } from "./api.js";
+import { textViewer } from "./copies.js";
+import { element } from "./element.js";
 import { isObject, pretty, typed } from "./json.js";
-import { SHOWN_MAX, at, button, card, code, download, editor, form, input, labelled, moment, muted, name, notify, select, table, value } from "./parts.js";
+import { conflictsOf, summaries } from "./keys.js";
+import { SHOWN_MAX, badge, button, card, editor, excerpt, form, input, labelled, moment, muted, name, notify, records, select, value } from "./parts.js";
+import { documentWrite, pointerTo } from "./patch.js";
+import { describeRedis, redisEditor } from "./redis.js";
 import { mayWrite } from "./session.js";
+import { confirmRemoval, lifetime, versionTable, versionsAt, writer } from "./writing.js";
 
-/** @typedef {(change: object) => Promise<void>} Write */
-/** @typedef {(item: Item, write: Write | undefined) => Child} Face */
+/** @typedef {(item: Item, write: Write | undefined, type: string) => Child} Face */
 
 /** @param {Collection} collection @param {string} key @param {() => void} onChange */
 export async function keyCard(collection, key, onChange) {
-  if (collection.type === "Text") return card(name(key), text(collection.name, key));
+  if (collection.type === "Text") return card(name(key), textViewer(collection.name, key));
+  const expiry = (/** @type {{expiresAt?: string}} */ { expiresAt }) => (expiresAt ? [" · expires ", moment(expiresAt)] : " · does not expire");
+  const { redis, conflict } = (await summaries(collection, [key]))[0] ?? {};
+  if (redis && redis.type !== "none") return card(name(key), muted(describeRedis(redis), expiry(redis)), redisEditor(collection, key, redis, onChange));
+
   const [item] = /** @type {[Item]} */ ((await ask("POST", "read", { body: { keys: [{ collection: collection.name, key }] } })).items);
-  /** An operation merges with others. All else holds only while the key is as it was read, and keeps its expiry. @type {Write} */
-  const write = async (change) => {
-    const stays = item.found && collection.rules?.definition.expiresAfter ? { expiresAfter: "never" } : {};
-    const expiry = "delete" in change ? {} : item.expiresAt ? { expiresAt: item.expiresAt } : stays;
-    const condition = "ops" in change && collection.type !== "Map" ? {} : { ...(item.found ? { ifMatch: item.etag } : { ifNoneMatch: "*" }), ...expiry };
-    await ask("POST", "batch", { body: { operations: [{ collection: collection.name, key, ...change, ...condition }] } }).catch((error) => {
-      throw error instanceof Problem && error.status === 412 ? new Error("Not saved: the key has changed since you opened it. Copy your edits, and open the key again.") : error;
-    });
-    notify("delete" in change ? "Deleted." : "Saved.");
-    onChange();
-  };
-  const mayChange = mayWrite(collection.name, key) && collection.type !== "Revisions";
-  const versions = item.siblings?.filter((one) => one.field || !("value" in item)) ?? [];
-  const sibling = (/** @type {Version} */ one) => element("div.version", {}, element("h3", {}, one.region, " ", one.field && name(one.field)), one.deleted ? "Deleted" : value(one));
+  const write = mayWrite(collection.name, key) && collection.type !== "Revisions" ? writer(collection, item, onChange) : undefined;
+  const resolve = element("a", { href: conflictsOf(collection.name, { key, conflict }) }, "Resolve the conflict.");
   return card(
     name(key),
-    muted(collection.type, !item.found && " · key does not exist", item.expiresAt && [" · expires ", moment(item.expiresAt)]),
-    versions.length > 0 && [
-      element("p", {}, "This key has conflicting versions. ", element("a", { href: at("Conflicts", { collection: collection.name }) }, "Resolve the conflict.")),
-      element("div.versions", {}, versions.map(sibling)),
-    ],
-    (FACES[collection.type] ?? whole)(item, mayChange ? write : undefined),
-    mayChange && item.found && element("div.row", {}, button("Delete", () => confirm(`Delete ${key}?`) && write({ delete: true }), "danger")),
+    muted(collection.type, item.found ? expiry(item) : " · key does not exist", !write && " · read-only"),
+    (conflict || item.siblings) && element("p", {}, badge("warn", "Conflict"), " This key has conflicting versions. ", resolve),
+    item.siblings && versionTable(versionsAt(item)),
+    (FACES[collection.type] ?? whole)(item, write, collection.type),
+    write && item.found && lifetime(collection, item, write, () => "value" in item && excerpt(JSON.stringify(item.value))),
   );
 }
 
 /** @type {Face} */
-function whole(item, write) {
+function whole(item, write, type) {
   const json = "value" in item ? pretty(item.value) : "";
   const isShownOnly = !write || item.valueBase64 !== undefined || json.length > SHOWN_MAX;
   if (isShownOnly) return ("value" in item || item.valueBase64 !== undefined) && value(item);
   const area = editor(json);
-  return form("Save", () => write({ put: typed(area.value) }), labelled("Value, as JSON", area));
+  if (type === "Mixed") area.placeholder = '{"string": "a"}, {"hash": {"a": "b"}}, {"list": ["a"]}, {"set": ["a"]} or {"zset": {"a": "1.5"}}';
+  const save = () => {
+    const edited = typed(area.value);
+    const { change, paths } = type === "Document" ? documentWrite(item.value, edited) : { change: { put: edited }, paths: [""] };
+    return paths.length > 0 ? write(change, paths) : notify("Nothing to save: no field has changed.");
+  };
+  return form("Save", save, labelled("Value, as JSON", area));
 }
 
 /** @type {Face} */
@@ -57,9 +57,9 @@ function counter(item, write) {
 /** @type {Face} */
 function set(item, write) {
   const [elements, added] = [Array.isArray(item.value) ? item.value : [], input({ required: true })];
-  const row = (/** @type {Json} */ one) => [name(pretty(one)), ...(write ? [button("Remove", () => write({ ops: { remove: [one] } }))] : [])];
+  const row = (/** @type {Json} */ one) => [name(pretty(one)), ...(write ? [button("Remove", async () => (await confirmRemoval(JSON.stringify(one), item.key)) && write({ ops: { remove: [one] } }))] : [])];
   return [
-    pretty(elements).length > SHOWN_MAX ? value(item) : table("Elements", write ? ["Element", "Actions"] : ["Element"], elements.map(row)),
+    pretty(elements).length > SHOWN_MAX ? value(item) : records("Elements", write ? ["Element", "Actions"] : ["Element"], elements.map(row)),
     write && element("div.inline", {}, form("Add", () => write({ ops: { add: [typed(added.value)] } }), labelled("New element, as JSON", added))),
   ];
 }
@@ -68,23 +68,17 @@ function set(item, write) {
 function fields(item, write) {
   const all = isObject(item.value) ? item.value : {};
   const [field, given, how] = [input({ required: true }), input({ required: true }), select({ put: "Set to", increment: "Increment by", add: "Add element" }, "put")];
-  const row = (/** @type {[string, Json]} */ [key, one]) => [name(key), name(JSON.stringify(one)), ...(write ? [button("Remove", () => write({ ops: { remove: [key] } }))] : [])];
-  const change = () => write?.({ ops: { [how.value]: { [field.value]: how.value === "add" ? [typed(given.value)] : typed(given.value) } } });
+  const remove = async (/** @type {string} */ key, /** @type {Json} */ one) => {
+    const versions = versionsAt(item, [pointerTo(key)]);
+    if (await confirmRemoval(key, item.key, versions.length > 0 ? versionTable(versions) : excerpt(JSON.stringify(one)))) await write?.({ ops: { remove: [key] } });
+  };
+  const row = (/** @type {[string, Json]} */ [key, one]) => [name(key), name(JSON.stringify(one)), ...(write ? [button("Remove", () => remove(key, one))] : [])];
+  const change = () => write?.({ ops: { [how.value]: { [field.value]: how.value === "add" ? [typed(given.value)] : typed(given.value) } } }, [pointerTo(field.value)]);
   return [
-    pretty(all).length > SHOWN_MAX ? value(item) : table("Fields", ["Field", "Value", ...(write ? ["Actions"] : [])], Object.entries(all).map(row)),
+    pretty(all).length > SHOWN_MAX ? value(item) : records("Fields", ["Field", "Value", ...(write ? ["Actions"] : [])], Object.entries(all).map(row)),
     write && element("div.inline", {}, form("Change", change, labelled("Field", field), labelled("Operation", how), labelled("JSON", given))),
   ];
 }
 
 /** @type {Record<string, Face>} */
 const FACES = { Counter: counter, Set: set, Map: fields };
-
-/** A text does not say what its roots are, so the person does. @param {string} collection @param {string} key */
-function text(collection, key) {
-  const [kind, root, shown] = [select({ text: "Text", xml: "XML", map: "Map", array: "Array" }, "text"), input({ value: "quill", required: true }), element("div")];
-  const read = async () => {
-    const content = await (await request("GET", `collections/${collection}/keys/${encodeURIComponent(key)}`, { query: { [kind.value]: root.value } })).text();
-    fill(shown, content.length > SHOWN_MAX ? download(content, "text") : code(content));
-  };
-  return [muted("Text · read-only here; edit with a Yjs client"), element("div.inline", {}, form("Show", read, labelled("Root type", kind), labelled("Root name", root))), shown];
-}

@@ -1,5 +1,5 @@
 // The console in Chromium. Every page that is opened here fails its test on an error, on a violation of its content policy, and
-// on a request to another host. PICTURES names a folder for the pictures of docs/console.md.
+// on a request to another host. PICTURES names a folder for screenshots of the states that the tests reach.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,7 +9,7 @@ import { chromium } from "playwright-core";
 import { CHROMIUM } from "../../support/needs.mjs";
 import { until } from "../../support/store.mjs";
 
-const AXE = readFileSync("node_modules/axe-core/axe.min.js", "utf8");
+const AXE = readFileSync(join(import.meta.dirname, "node_modules/axe-core/axe.min.js"), "utf8");
 export { WITH_BROWSER } from "../../support/needs.mjs";
 
 export async function visit(test, address) {
@@ -26,16 +26,25 @@ export async function visit(test, address) {
   return Object.assign(page, {
     press: (name) => page.getByRole("button", { name, exact: typeof name === "string" }).first().click(),
     confirm: () => page.getByRole("alertdialog").getByRole("button").last().click(),
+    /** Shows a page afresh, even if it is the current one. @param {string} hash */
+    async open(hash) {
+      await page.locator("h1").waitFor();
+      await page.evaluate((to) => (history.pushState(null, "", `#${to}`), dispatchEvent(new HashChangeEvent("hashchange"))), hash);
+      await loaded(page);
+    },
     follow: (name) => page.getByRole("link", { name }).first().click(),
     shows: (text) => page.getByText(text).first().waitFor(),
     enter: (label, text) => page.getByLabel(label).fill(text),
   });
 }
 
+/** Waits until no part of the page is loading. @param {import("playwright-core").Page} page @returns {Promise<number>} milliseconds since the navigation */
+export const loaded = (page) => until("the page has loaded", () => page.evaluate(() => document.querySelector("h1") !== null && !document.body.textContent.includes("Loading…") && performance.now()));
+
 /** No finding of axe-core, in light and dark, and nothing wider than a phone. */
 export async function inspect(page, picture) {
-  await until("all is loaded", async () => (await page.getByText("Loading…").count()) === 0);
-  await page.evaluate(AXE);
+  await loaded(page);
+  if (await page.evaluate(() => !window.axe)) await page.evaluate(AXE);
   if (picture) await page.evaluate(() => document.querySelector("#notice").replaceChildren());
   for (const colorScheme of ["dark", "light"]) {
     await page.emulateMedia({ colorScheme });

@@ -159,7 +159,7 @@ test("values survive editing, and nothing that is stored runs", WITH_BROWSER, as
   const open = async (key) => (await page.enter("Key name", key), await page.press("Open"), page.getByRole("heading", { name: key, exact: true }).waitFor());
 
   const { expiresAt } = await store.read("pages", "a/b");
-  await page.press("a/b");
+  await page.follow("a/b");
   await page.enter("Value", (await page.getByLabel("Value").inputValue()).replace("🍵", "🍵🥛"));
   await inspect(page, "data");
   await page.press("Save");
@@ -177,6 +177,7 @@ test("values survive editing, and nothing that is stored runs", WITH_BROWSER, as
   await open("large");
   await page.shows("Download JSON, 70,002 bytes");
   await page.press("Delete");
+  await page.confirm();
   await page.shows("key does not exist");
   await open("picture");
   await open("page");
@@ -188,7 +189,7 @@ test("values survive editing, and nothing that is stored runs", WITH_BROWSER, as
     ["carts", { "New element": '"tea"' }, "Add", '"tea"'],
     ["profiles", { Field: "name", JSON: '"Bob"' }, "Change", '"Bob"'],
   ]) {
-    await page.follow(collection);
+    await page.open(`Data?collection=${collection}`);
     await open("a");
     for (const [label, text] of Object.entries(fields)) await page.getByRole("textbox", { name: label }).fill(text);
     await page.press(verb);
@@ -196,19 +197,21 @@ test("values survive editing, and nothing that is stored runs", WITH_BROWSER, as
     await inspect(page);
     if (collection === "votes") continue;
     await page.press("Remove");
+    await page.confirm();
     await until("it is removed", async () => !JSON.stringify((await store.read(collection, "a", "eu")).value ?? "").includes(expected));
   }
-  await page.follow("pads");
+  await page.open("Data?collection=pads");
   await open("home");
   await page.press("Show");
-  await page.locator(".notice.bad").waitFor();
-  await page.getByRole("navigation", { name: "Collections" }).getByText("people").click();
-  await page.getByLabel("Search by").selectOption("/email");
-  await page.enter("Search term", MARKUP);
+  await page.locator(".version .failure").waitFor();
+  await page.open("Data?collection=people");
+  await page.enter("Where field", "email");
+  await page.enter("Compared with", MARKUP);
   await page.press("Find");
-  await page.press(`us${MARKUP}`);
-  await page.follow("articles");
-  await page.press(MARKUP);
+  await page.shows("Sorted by the index");
+  await page.follow(`us${MARKUP}`);
+  await page.open("Data?collection=articles");
+  await page.follow(MARKUP);
   await page.shows("This key has conflicting versions");
 
   await page.follow("Conflicts");
@@ -251,7 +254,7 @@ test("people sign in, see what they may, and keep what they typed", WITH_BROWSER
   assert.deepEqual(await page.getByRole("main").getByRole("button").allTextContents(), ["Search"]);
   await page.goto(`${store.servers.eu}/console/#Data?collection=orders&key=1`);
   await page.shows("This key has conflicting versions");
-  assert.deepEqual(await buttons(), ["Find", "Open"]);
+  assert.deepEqual(await buttons(), ["Open", "Compare again"]);
   await ask("PUT", `${store.servers.eu}/v1/collections/orders/keys/1`, 1, { authorization: `Bearer ${reader}` });
   await page.press("Sign out reporting");
 
@@ -259,6 +262,7 @@ test("people sign in, see what they may, and keep what they typed", WITH_BROWSER
   await page.enter("Value", '"typed"');
   for (const { id, session } of (await store.call("GET", "eu", "/v1/access/users/root")).tokens) if (session) await store.call("DELETE", "eu", `/v1/access/users/root/tokens/${id}`);
   await page.press("Save");
+  await page.confirm();
   await page.shows("Your session has ended");
   await signIn("root", "long enough");
   await page.shows("Saved.");
@@ -274,13 +278,16 @@ test("people sign in, see what they may, and keep what they typed", WITH_BROWSER
   await page.getByRole("heading", { name: "eve" }).waitFor();
   await page.getByText("Edit permissions").click();
   await page.press("Save");
+  await page.confirm();
   await page.getByRole("rowheader", { name: "pages" }).waitFor();
   await page.press("Create token");
   const token = await page.getByText(/^atoll_eve_/).textContent();
   const status = async () => (await ask("GET", `${store.servers.eu}/v1/collections/pages/keys`, undefined, { authorization: `Bearer ${token}` })).status;
   assert.equal(await status(), 200);
   await page.press("Revoke");
+  await page.confirm();
   await until("it is revoked", async () => (await status()) === 401);
   await page.press("Remove user");
+  await page.confirm();
   await page.getByRole("button", { name: /^eve/ }).waitFor({ state: "detached" });
 });
