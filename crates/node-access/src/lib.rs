@@ -71,7 +71,7 @@ pub use self::issuers::fetch_keys;
 pub use self::jwt::is_jwt;
 pub use self::limits::ScopedLimit;
 pub use self::records::{Edit, removal_in};
-pub use self::session::{PublicKeys, Session, SessionList, check_cookie_size};
+pub use self::session::{PublicKeys, Session, SessionList, check_cookie_size, cookie_secret};
 pub use self::sign_in::{NotSignedIn, Shown};
 pub use self::standing::Standing;
 use atoll_node_host::tls::{Belonging, NodeTls, Side};

@@ -27,7 +27,7 @@ async function endsEverywhere(store, cookie) {
   for (const node of Object.keys(store.servers)) await until(`${node} rejects the cookie`, async () => (await statusAt(store, node, cookie)) === 401);
 }
 
-test("cookies work across a partition and in a read-only region, and end everywhere", async (t) => {
+test("cookies work across a partition, after a restart and in a read-only region, and end everywhere", async (t) => {
   const store = await closed(t, { ofNode: (/** @type {string} */ node) => (node === "ap" ? { role: "ReadOnly" } : {}) });
   const token = await admit(store, "kim", { permissions: OWN });
   await store.settle();
@@ -35,8 +35,12 @@ test("cookies work across a partition and in a read-only region, and end everywh
   const [first, listed] = [await logIn(store, "ap", token), await logIn(store, "eu", token)];
   for (const cookie of [first, listed]) await until("us has the public key", async () => (await statusAt(store, "us", cookie)) === 200);
   await until("a writable region stores the logout", async () => (await as(store, "ap", first)("DELETE", SESSION)).status === 204);
+  await store.settle();
   await store.links("pause");
-  const cookies = [await logIn(store, "ap", token, COUCH_SESSION), await logIn(store, "ap", token)];
+  const cookies = [await logIn(store, "ap", token, COUCH_SESSION)];
+  await store.kill("ap");
+  store.start("ap");
+  cookies.push(await until("ap has restarted", () => logIn(store, "ap", token)));
   for (const cookie of cookies) assert.equal((await as(store, "us", cookie)("PUT", key("pages", "kim/a"), 1)).status, 200);
   const [loggedOut, unlisted] = cookies;
 

@@ -1,13 +1,14 @@
 //! The Ed25519 keys that sign cookies, and their rotation.
 //!
-//! Each node keeps its private keys in memory. Only public keys are stored, so no disk or backup can forge a cookie. A cookie is
-//! signed with the node's oldest and newest key, and either suffices, so a rotation during a partition changes nothing.
+//! Each node derives its private keys from its secret. Only public keys are stored, so no backup can forge a cookie. A cookie is
+//! signed with the node's oldest and newest key, and either suffices, so a rotation or restart during a partition changes nothing.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
+use ring::hmac;
 use ring::signature::{Ed25519KeyPair, KeyPair as _};
 use serde::{Deserialize, Serialize};
 
@@ -38,6 +39,19 @@ pub(super) struct SigningKey {
     created_ms: u64,
 }
 
+impl SigningKey {
+    fn derive(secret: &[u8], created_ms: u64) -> SigningKey {
+        let label = format!("atoll cookie key {created_ms}");
+        let seed = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret), label.as_bytes());
+        let pair = Ed25519KeyPair::from_seed_unchecked(seed.as_ref()).expect("a seed has 32 bytes");
+        SigningKey {
+            public: BASE64.encode(pair.public_key()),
+            pair: Arc::new(pair),
+            created_ms,
+        }
+    }
+}
+
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct KeyRecord {
@@ -52,20 +66,26 @@ impl Book {
             .all(|key| key.created_ms.abs_diff(now_ms) >= DAY_MS)
     }
 
-    /// Creates a key if one is needed, and forgets old keys. `seed` must be random.
-    pub fn rotate_cookie_keys(&mut self, seed: [u8; 32], now_ms: u64) {
+    /// If a key is needed, recovers the keys from before a restart, forgets old keys, and creates a key if none is recent.
+    pub fn rotate_cookie_keys(&mut self, secret: &[u8], now_ms: u64) {
         if !self.needs_cookie_key(now_ms) {
             return;
         }
-        let pair = Ed25519KeyPair::from_seed_unchecked(&seed).expect("a seed has 32 bytes");
-        let mut own = Vec::from_iter(self.own_keys().cloned());
-        own.retain(|key| key.created_ms.abs_diff(now_ms) < SIGNS_FOR_MS);
-        own.push(SigningKey {
-            public: BASE64.encode(pair.public_key()),
-            pair: Arc::new(pair),
-            created_ms: now_ms,
+        let recovered = self.names(COOKIE_KEYS, "").filter_map(|public| {
+            let key = SigningKey::derive(secret, self.key_records(public).next()?.created_ms);
+            (key.public == public).then_some(key)
         });
+        let mut own = Vec::from_iter(self.keyring.own.iter().cloned().chain(recovered));
+        own.retain(|key| {
+            key.created_ms.abs_diff(now_ms) < SIGNS_FOR_MS
+                && !self.is_cookie_key_revoked(&key.public)
+        });
+        own.sort_by_key(|key| key.created_ms);
+        own.dedup_by_key(|key| key.created_ms);
         self.keyring.own = own;
+        if self.needs_cookie_key(now_ms) {
+            self.keyring.own.push(SigningKey::derive(secret, now_ms));
+        }
         self.keyring
             .announced
             .retain(|_, created_ms| created_ms.abs_diff(now_ms) < KEPT_MS);

@@ -1,10 +1,11 @@
-//! Login sessions that any node can start and verify without a write. Pure.
+//! Login sessions that any node can start and verify without a write. Pure, except for [`secret`].
 //!
 //! A session wraps the proof of a password, token or JWT, and is valid only while that proof is.
 
 mod cookie;
 mod keys;
 mod lists;
+mod secret;
 #[cfg(test)]
 mod tests;
 
@@ -15,6 +16,7 @@ pub use self::cookie::check_cookie_size;
 pub(crate) use self::keys::Keyring;
 pub use self::keys::PublicKeys;
 pub use self::lists::SessionList;
+pub use self::secret::cookie_secret;
 use crate::records::digest;
 use crate::{Book, NoAccess, Proof, Standing};
 
@@ -73,13 +75,15 @@ impl Proof {
 }
 
 impl Book {
+    pub fn has_revoked_signer(&self, session: &Session) -> bool {
+        session
+            .signers
+            .iter()
+            .any(|public| self.is_cookie_key_revoked(public))
+    }
+
     pub(crate) fn of_session(&self, session: &Session) -> Result<Standing, NoAccess> {
-        if self.is_logged_out(session)
-            || session
-                .signers
-                .iter()
-                .any(|public| self.is_cookie_key_revoked(public))
-        {
+        if self.is_logged_out(session) || self.has_revoked_signer(session) {
             return Err(NoAccess::unauthorized(
                 "the session has ended; authenticate again",
             ));

@@ -36,7 +36,7 @@ fn put_password(book: &mut Book, hash: &str, until_ms: Option<u64>) {
 
 fn rotate(book: &mut Book, node: u8, day: u8) {
     let now_ms = u64::from(day) * DAY_MS;
-    book.rotate_cookie_keys([100 * node + day; 32], now_ms);
+    book.rotate_cookie_keys(&[node], now_ms);
     apply(book, |book| book.store_cookie_keys(8));
     apply(book, |book| book.clear_cookie_keys(now_ms));
 }
@@ -126,6 +126,10 @@ fn partitioned_regions_accept_each_others_cookies_until_their_last_common_key_re
     let (mut eu, mut us) = (store(), copy_of_records(&store()));
     for day in 1..20 {
         let earlier = cookie(&eu, 1);
+        // A restart keeps only the records.
+        if day % 3 == 1 {
+            eu = copy_of_records(&eu);
+        }
         rotate(&mut eu, 0, day);
         rotate(&mut us, 1, day);
         assert!(accepts(&eu, &earlier));
@@ -135,13 +139,25 @@ fn partitioned_regions_accept_each_others_cookies_until_their_last_common_key_re
 }
 
 #[test]
+fn a_restarted_node_recovers_its_key_unless_the_key_is_revoked() {
+    let mut book = store();
+    for new_keys in [0, 1] {
+        let mut restarted = copy_of_records(&book);
+        restarted.rotate_cookie_keys(&[0], 5);
+        assert!(accepts(&restarted, &cookie(&restarted, 1)));
+        assert_eq!(restarted.unstored_cookie_keys(8).len(), new_keys);
+        apply(&mut book, |book| book.revoke_cookie_keys(0));
+    }
+}
+
+#[test]
 fn a_clock_jump_ends_no_session_and_does_not_stop_the_rotation() {
     let mut book = store();
     let first = cookie(&book, 1);
     for day in [90_u8, 1] {
         let now_ms = u64::from(day) * DAY_MS;
         assert!(book.needs_cookie_key(now_ms));
-        book.rotate_cookie_keys([day; 32], now_ms);
+        book.rotate_cookie_keys(&[0], now_ms);
         assert!(accepts(&book, &first));
     }
 }
@@ -153,7 +169,7 @@ fn the_stored_records_verify_cookies_but_cannot_sign_them() {
     assert!(accepts(&copy, &cookie(&book, 1)));
     assert_eq!(copy.sign_cookie(&session(1)), None);
 
-    copy.rotate_cookie_keys([7; 32], 0);
+    copy.rotate_cookie_keys(&[7], 0);
     let foreign = cookie(&copy, 1);
     assert!(accepts(&copy, &foreign) && !accepts(&book, &foreign));
     book.add_announced_keys(copy.unstored_cookie_keys(8));

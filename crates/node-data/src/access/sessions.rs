@@ -14,7 +14,7 @@ use atoll_api::manifest::TimeSpan;
 use atoll_core::Level;
 use atoll_node_access::{
     Book, Edit, Minting, NoAccess, Proof, PublicKeys, Session, SessionList, Shown,
-    check_cookie_size,
+    check_cookie_size, cookie_secret,
 };
 use atoll_node_host::subscribers::Subscription;
 
@@ -120,9 +120,9 @@ impl Data {
         let (owner, list) = (session.owner(), SessionList::of(session));
         let now_ms = self.node().host().clock.estimate().earliest_ms;
         let is_pending = || {
-            self.access()
-                .book()
-                .must_store_logouts(&owner, &list, now_ms)
+            let book = self.access().book();
+            // The thief of a revoked key must not be able to end other sessions.
+            !book.has_revoked_signer(session) && book.must_store_logouts(&owner, &list, now_ms)
         };
         let mut changes = self.user_changes();
         if is_pending() {
@@ -158,7 +158,9 @@ impl Data {
         let (access, now_ms) = (self.access(), self.node().host().clock.estimate().now_ms);
         let is_due = access.book().needs_cookie_key(now_ms);
         if is_due {
-            access.revise(|book| book.rotate_cookie_keys(rand::random(), now_ms));
+            let host = self.node().host();
+            let secret = host.surroundings.work.run_here(|| cookie_secret(host));
+            access.revise(|book| book.rotate_cookie_keys(&secret, now_ms));
         }
     }
 
@@ -173,7 +175,8 @@ impl Data {
             let has_users = self.access().book().user_count() > 0;
             // An unreadable user table reports a change whenever it is read.
             changes.mark_unchanged();
-            if has_users && self.signs_cookies() {
+            // The log may still have the keys from before a restart.
+            if has_users && self.signs_cookies() && self.check_access_replayed().is_ok() {
                 let logouts = self.next_pending_logouts(&mut offset);
                 Box::pin(self.publish_sessions(logouts, &mut listener)).await;
             }

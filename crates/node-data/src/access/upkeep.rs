@@ -187,7 +187,11 @@ impl Data {
             .map_err(|error| error.to_string())?;
         if !edits.is_empty() && node.admission().may_originate().is_ok() {
             let data = self.as_node();
-            let writing = Box::pin(data.edit_users(Change::default(), |_| Ok(edits)));
+            let writing = Box::pin(async {
+                // Confirms the quorum. An uncommitted access record would block logins after a restart.
+                data.catch_up().await?;
+                data.edit_users(Change::default(), |_| Ok(edits)).await
+            });
             tokio::time::timeout(STORED_WITHIN, writing)
                 .await
                 .map_err(|_| "storing the keys timed out".to_owned())?
