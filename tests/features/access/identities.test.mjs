@@ -57,7 +57,7 @@ test("identities", async (t) => {
     assert.match(output, /ops +the claim "realm_access.roles" does not contain "ops"/);
   });
 
-  await t.test("tokens and own passwords inherit an administrator's expiry, and are audited", async () => {
+  await t.test("tokens and passwords inherit an administrator's expiry, and are audited", async () => {
     const exp = Math.floor(Date.now() / 1000) + 900;
     const ops = by(jwt({ exp, realm_access: { roles: ["ops"] } }));
     const parent = (await ops("POST", "/v1/access/users/staff/tokens", { expiresIn: "24h" })).json;
@@ -67,7 +67,7 @@ test("identities", async (t) => {
     assert.deepEqual([parent.expiresAt, child.expiresAt, passwordExpiresAt].map(Date.parse), Array(3).fill(exp * 1000));
     await ops("PUT", "/v1/access/users/root/password", { password: "somebody else's" });
     const other = (await root("GET", "/v1/access/users/root")).json;
-    assert.deepEqual([other.hasPassword, other.passwordExpiresAt], [true, undefined]);
+    assert.deepEqual([other.hasPassword, Date.parse(other.passwordExpiresAt)], [true, exp * 1000]);
     assert.equal(audit().find(({ id }) => id === parent.id).who, "company#ann");
     await store.atoll("eu", "user", "token", "staff", "--revoke", parent.id, "--cascade");
     assert.equal((await by(child.token)("PUT", key("pages", "wiki/a"), 1)).status, 401);

@@ -138,7 +138,8 @@ impl Data {
     pub async fn remove_user(&self, name: &str, how: Change) -> Changed {
         self.check_administers(Administration::Grant)?;
         let by = self.standing()?;
-        self.edit_users(how, |book| book.remove_user(name, author(by.who(), None)))
+        let by = by.principal().unwrap_or_else(|| by.who().to_owned());
+        self.edit_users(how, |book| book.remove_user(name, author(&by, None)))
             .await
     }
 
@@ -224,11 +225,8 @@ impl Data {
         how: Change,
     ) -> Changed {
         self.check_is_or_grants(name)?;
-        // A caller must not prolong their own access. A password that an administrator resets for somebody else is permanent.
-        let caller = self.standing()?;
-        let mut until_ms = caller
-            .credential_until_ms
-            .filter(|_| caller.users.contains(name));
+        // The caller knows the password, so even that of another user would prolong the caller's access.
+        let mut until_ms = self.standing()?.credential_until_ms;
         if let Some(password) = &new.old_password {
             let shown = self
                 .sign_in_strictly(
