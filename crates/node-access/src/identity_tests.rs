@@ -134,6 +134,8 @@ fn a_declaration_is_rejected_exactly_if_it_adds_an_overlap() {
         ),
         (json!({}), "{subject}/", json!({}), false),
         (json!({}), "kim/", json!({}), false),
+        (json!({}), "notes-kim/", json!({}), false),
+        (json!({}), "userdb-6b696d/", json!({}), false),
         (json!({}), "", json!({}), true),
         (json!({}), "x", json!({"roles": ["staff"]}), false),
         (

@@ -13,7 +13,7 @@ use atoll_core::permission::includes;
 use crate::actor::NoAccess;
 use crate::book::Book;
 use crate::key_space::KeySpace;
-use crate::records::{ISSUERS, USERS, token_key};
+use crate::records::{ISSUERS, USERS, hex, token_key};
 
 const REPORTED_MAX: usize = 100;
 
@@ -383,9 +383,7 @@ impl<'a> Declarations<'a> {
         own.into_iter()
             .chain(roles)
             .flat_map(|spec| spec.permissions)
-            .filter(|one| {
-                has_placeholder(one) || one.keys.split(['/', ':']).any(|part| part == user)
-            })
+            .filter(|one| has_placeholder(one) || spells_out(&one.keys, user))
             .collect()
     }
 
@@ -406,6 +404,17 @@ impl<'a> Declarations<'a> {
 
 fn has_placeholder(permission: &Permission) -> bool {
     permission.keys.contains('{')
+}
+
+/// Recognizes `kim/`, `notes-kim:` and CouchDB's `userdb-6b696d:`.
+fn spells_out(keys: &str, user: &str) -> bool {
+    let encoded = hex(user.as_bytes());
+    keys.split(['/', ':'])
+        .filter_map(|part| {
+            part.strip_suffix(user)
+                .or(part.strip_suffix(encoded.as_str()))
+        })
+        .any(|before| !before.ends_with(char::is_alphanumeric))
 }
 
 impl Overlap {
