@@ -19,6 +19,8 @@ use crate::lock;
 const FILE_VARIABLE: &str = "ATOLL_AUDIT_FILE";
 /// Different refusals in one minute; more are counted without who and where.
 const REFUSALS_MAX: usize = 1000;
+/// Different logins in one minute whose repetitions are counted.
+const CONNECTIONS_MAX: usize = 1000;
 const RECENT_MAX: usize = 50;
 
 /// One request, as far as it may be told.
@@ -51,6 +53,8 @@ pub struct Audit {
     clock: Clock,
     file: Option<PathBuf>,
     refusals: Mutex<BTreeMap<Deed, u64>>,
+    /// How often each connection's login was repeated since its record.
+    connections: Mutex<BTreeMap<Deed, u64>>,
     recent: Mutex<VecDeque<Refusal>>,
 }
 
@@ -64,6 +68,7 @@ impl Audit {
             clock,
             file,
             refusals: Mutex::default(),
+            connections: Mutex::default(),
             recent: Mutex::default(),
         }
     }
@@ -74,6 +79,20 @@ impl Audit {
 
     pub fn logged_in(&self, deed: &Deed) {
         self.write("login", deed, 1);
+    }
+
+    /// The login of a connection. Some clients connect for each request, so repetitions are only counted.
+    pub fn connected(&self, deed: &Deed) {
+        let mut connections = lock(&self.connections);
+        if let Some(count) = connections.get_mut(deed) {
+            *count += 1;
+            return;
+        }
+        if connections.len() < CONNECTIONS_MAX {
+            connections.insert(deed.clone(), 0);
+        }
+        drop(connections);
+        self.logged_in(deed);
     }
 
     /// The latest first.
@@ -111,11 +130,15 @@ impl Audit {
         *refusals.entry(deed).or_default() += 1;
     }
 
-    /// Writes the refusals since the last time.
+    /// Writes the refusals and repeated logins since the last time.
     pub fn flush(&self) {
         let refusals = std::mem::take(&mut *lock(&self.refusals));
         for (deed, count) in refusals {
             self.write("refusal", &deed, count);
+        }
+        let connections = std::mem::take(&mut *lock(&self.connections));
+        for (deed, count) in connections.into_iter().filter(|(_, count)| *count > 0) {
+            self.write("login", &deed, count);
         }
     }
 

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use http::header::SEC_WEBSOCKET_PROTOCOL;
 use http::request::Parts;
 
-use atoll_node_access::{Shown, is_jwt};
+use atoll_node_access::{Deed, Shown, is_jwt};
 use atoll_node_data::{Data, DataError};
 use atoll_node_http::{Http, Refused, cookie, path};
 
@@ -66,6 +66,13 @@ impl Credentials {
             (Some(token), _) => {
                 let shown = Shown::Secret(token);
                 let signed_in = Box::pin(self.data.sign_in(shown, self.from)).await;
+                let deed = Deed {
+                    from: self.from,
+                    method: "GET",
+                    path: "/live".to_owned(),
+                    ..Deed::default()
+                };
+                self.data.audit_login(shown, &signed_in, deed);
                 // A client that connects with an expired token must not reconnect forever.
                 signed_in
                     .map_err(|error| self.count_failure(shown.by(), Refused::from(error).into()))

@@ -191,7 +191,8 @@ impl Client {
             .filter(|_| result == "error")
             .and_then(|reply| reply.split(|byte| *byte == b' ').next())
         {
-            Some(b"-NOAUTH" | b"-WRONGPASS") => 401,
+            // `authenticate` audits WRONGPASS.
+            Some(b"-NOAUTH") => 401,
             Some(b"-NOPERM") => 403,
             _ => return,
         };
@@ -225,10 +226,16 @@ impl Client {
             ([user, password], _) => (&**user, password),
             _ => return Err(SYNTAX.into()),
         };
-        let signed_in = self
-            .data
-            .sign_in_strictly(Shown::Password { user, password }, self.arrival.from)
-            .await;
+        let shown = Shown::Password { user, password };
+        let signed_in = self.data.sign_in_strictly(shown, self.arrival.from).await;
+        let deed = Deed {
+            from: self.arrival.from,
+            method: "REDIS",
+            path: "auth".to_owned(),
+            collection: Some(self.scope().database.to_string()),
+            ..Deed::default()
+        };
+        self.data.audit_login(shown, &signed_in, deed);
         self.data = signed_in.map_err(|error| match error.reason() {
             Reason::Unauthorized => {
                 format!("WRONGPASS invalid username-password pair or user is disabled. {error}")

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 import { client } from "../../compat/redis/wire.mjs";
-import { leaveAll, open } from "../../compat/yjs/editors.mjs";
+import { bare, encoded, leaveAll, open } from "../../compat/yjs/editors.mjs";
 import { takePort, until } from "../../support/store.mjs";
 import { COLLECTIONS, admit, as, closed, key, leaderOf, may, signer } from "./people.mjs";
 
@@ -110,8 +110,22 @@ test("identities", async (t) => {
     }
   });
 
+  await t.test("the audit log names who logs in by Redis or WebSocket, and who fails to", async () => {
+    const [token, wrong] = [await admit(store, "lee", { permissions: [may("Read Write", ["first", "pads"])] }), `atoll_lee_${"0".repeat(64)}`];
+    const redis = await client(ports[leader]);
+    t.after(() => redis.socket.destroy());
+    await redis.pipeline([`auth ${wrong}`, `auth ${token}`]);
+    await open("y-websocket", store.servers[leader], "minutes", token);
+    const socket = await bare(`${store.servers[leader].replace("http", "ws")}/live/pads/minutes?token=${wrong}`);
+    socket.send(encoded(0, 0, new Uint8Array(1)));
+    await socket.closed;
+    assert.deepEqual(new Set(audit().filter(({ who, event }) => who === "lee" && event === "login").map(({ path }) => path)), new Set(["auth", "/live"]));
+    const { refusals } = await store.call("GET", leader, "/v1/access");
+    assert.deepEqual(refusals.filter(({ who }) => who === "lee").map(({ request }) => request), ["GET /live", "REDIS auth"]);
+  });
+
   await t.test("y-websocket reconnects with a renewed token", async () => {
-    const { token } = (await root("POST", "/v1/access/users/root/tokens", { expiresIn: "5s" })).json;
+    const { token } = (await root("POST", "/v1/access/users/root/tokens", { expiresIn: "15s" })).json;
     const editor = await open("y-websocket", store.servers[follower], "draft", token);
     editor.provider.params.token = store.token;
     await until("the editor has reconnected", () => editor.closes[0]?.code === 3000 && editor.provider.synced);

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use atoll_api::http::Reason;
-use atoll_node_access::{NotSignedIn, Shown};
+use atoll_node_access::{Deed, NotSignedIn, Shown};
 
 use crate::{Data, DataError};
 
@@ -30,7 +30,25 @@ impl Data {
         }
     }
 
-    /// The same, which refuses what does not count also in an open store.
+    /// Audits the outcome of credentials that arrived outside HTTP headers. Fills in the caller and status of `deed`.
+    pub fn audit_login(&self, shown: Shown<'_>, outcome: &Result<Data, DataError>, mut deed: Deed) {
+        let access = self.access();
+        match outcome {
+            Ok(data) if access.is_closed() => {
+                deed.who = data.standing().ok().and_then(|caller| caller.principal());
+                deed.status = 200;
+                access.audit.connected(&deed);
+            }
+            Ok(_) => {}
+            Err(error) => {
+                deed.who = access.login_name(shown);
+                deed.status = error.reason().status();
+                access.audit.refused(deed);
+            }
+        }
+    }
+
+    /// Like [`Data::sign_in`], but refuses what does not count also in an open store.
     pub async fn sign_in_strictly(
         &self,
         shown: Shown<'_>,
