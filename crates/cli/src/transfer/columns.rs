@@ -22,6 +22,8 @@ pub(super) struct Converter {
     is_point_ambiguous: bool,
     /// Whether the column consists of PostgreSQL's `t` and `f`.
     has_letter_booleans: bool,
+    /// Whether the first rows have only numbers, some of them in JSON's notation. Otherwise `1,2` can be a list.
+    has_only_numbers: bool,
     has_text: bool,
     has_converted: bool,
 }
@@ -81,6 +83,8 @@ pub(super) fn infer(
         };
         let (trues, falses) = (count("t"), count("f"));
         column.has_letter_booleans = trues > 0 && falses > 0 && trues + falses == words.len();
+        column.has_only_numbers =
+            words.iter().copied().all(is_regional) && words.iter().copied().any(numbers::is_json);
         let is_numeric = match column.declared.and_then(|declared| declared.kind) {
             Some(kind) => matches!(kind, FieldType::Number | FieldType::Integer),
             None => options.are_numbers_read && !column.is_key,
@@ -172,7 +176,13 @@ impl Converter {
         let number = self.number(word);
         let has_other_mark = word.contains(',') || self.decimal == Some(Decimal::Comma);
         if number.is_none() && has_other_mark && !self.has_text && is_regional(word) {
-            return Err(self.invalid(word, "a number"));
+            let problem = self.invalid(word, "a number");
+            if self.has_only_numbers || self.decimal.is_some() {
+                return Err(problem);
+            }
+            warnings.add("decimal", &self.name, || {
+                format!("Line {line}, {problem}. The cell was imported as text.")
+            });
         }
         let converted = match (word.to_lowercase().as_str(), self.has_letter_booleans) {
             ("true", _) | ("t", true) => Some("true".to_owned()),

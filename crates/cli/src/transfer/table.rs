@@ -93,22 +93,27 @@ impl<R: BufRead> Table<R> {
         Ok(table)
     }
 
-    /// A row is certainly the header if it has a name that the user or the collection expects.
+    /// Reports the row that is read as the header, unless an option names its line or one of its columns.
     fn check_header(&mut self, first: &Row, below: &[Row], origin: &Origin) -> Result<(), Failure> {
-        let names = first.words();
-        let keys = origin.key.iter().flat_map(|key| key.split(','));
-        let mut expected = keys.chain(origin.cells.columns.keys().map(String::as_str));
+        let (names, columns) = (first.words(), &origin.cells.columns);
+        let has = |name: &str| key::find(&names, name).is_some();
         if origin.cells.header_line.is_some()
-            || expected.any(|name| key::find(&names, name).is_some())
+            || origin
+                .key
+                .iter()
+                .any(|key| has(key) || key.split(',').any(has))
+            || columns
+                .iter()
+                .any(|(name, column)| column.is_named && has(name))
+            || header::is_certain(&names, below)
         {
             return Ok(());
         }
-        header::check_plausible(first, below).map_err(invalid_header)?;
-        if key::usual(&names).is_some() {
-            return Ok(());
+        if !columns.keys().map(String::as_str).any(has) {
+            header::check_plausible(first, below).map_err(invalid_header)?;
         }
         self.warnings.add("header", "", || {
-            format!("Line {} was read as the header row: {}. If the file has no header, name the columns with --columns.", first.line, key::listed(&names))
+            format!("Line {} was read as the header row, and not imported: {:.200}. If it is a record, import again with --columns NAMES.", first.line, key::listed(&names))
         });
         Ok(())
     }

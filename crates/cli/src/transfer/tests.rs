@@ -86,6 +86,11 @@ fn a_detected_convention_is_applied_and_reported() {
             json!({"a": "C:\\new"}),
             "--quoting backslash",
         ),
+        (
+            "id,value\na,\"1,2\"\n",
+            json!({"a": "1,2"}),
+            "--decimal comma",
+        ),
         ("id;value\na;1.250\n", json!({"a": 1.25}), "ambiguous"),
         (
             "id,value\na,1\nb,n/a\n",
@@ -121,7 +126,7 @@ fn ambiguous_input_is_rejected_with_its_cause() {
             "",
             "line 72 has text after a closing quote",
         ),
-        ("id,n\na,\"1,250\"\n", "--numbers", "--decimal comma"),
+        ("id,n\na,\"1,250\"\nb,7\n", "--numbers", "--decimal comma"),
         (
             "id;n\na;1,5\nb;2.5\n",
             "--type n=number",
@@ -129,10 +134,9 @@ fn ambiguous_input_is_rejected_with_its_cause() {
         ),
         ("1,Ann\n2,Bob\n", "", "line 1 looks like data"),
         ("u9,Ann\nu10,Bob\n", "", "line 1 looks like data"),
-        ("ann,Bern\nbob,Chur\n", "", "--header-line 1"),
-        ("ann,user\nbob,admin\n", "", "--header-line 1"),
-        ("ann,n/a\nbob,7\n", "", "--header-line 1"),
-        ("id,Indonesia\nfj,Fiji\n", "", "--header-line 1"),
+        ("ann,30\nbob,25\n", "", "line 1 looks like data"),
+        ("1,2,3\n4,5,6\n", "", "line 1 looks like data"),
+        ("ann,a@b.ch\nbob,b@b.ch\n", "", "line 1 looks like data"),
         ("1,Boise,ID\n2,Reno,NV\n", "", "line 1 looks like data"),
         ("Stock,,\nid,n,m\na,1,2\n", "", "line 2 like the header"),
         ("ID,Id\n1,2\n", "--key id", "available fields: ID, Id"),
@@ -185,16 +189,24 @@ fn firebase_ids_become_keys() {
 }
 
 #[test]
-fn a_header_is_recognized_by_its_names_or_types() {
-    for (text, options) in [
-        ("id,name\nfj,Fiji\n", ""),
-        ("First Name,Town\nfj,Suva\n", ""),
-        ("country,2024-01,2024-02\nfj,1,2\n", ""),
-        ("Land;Fläche\nfj;18274\n", ""),
-        ("Land;Ort\nfj;Suva\n", "--key land"),
-        ("Land;Ort\nfj;Suva\n", "--header-line 1"),
-        ("Code,Value\nfj,Suva\n", ""),
+fn a_first_row_that_could_be_a_record_is_the_header_and_is_reported() {
+    for (text, options, is_reported) in [
+        ("Land;Ort\nfj;Suva\n", "", true),
+        ("Von,Nach\nfj,Nach\n", "", true),
+        ("id,Indonesia\nfj,Fiji\n", "", true),
+        ("key,phone\nwallet,bag\n", "", true),
+        ("Land,2024-01,2024-02\nfj,1,2\n", "", true),
+        ("Modell,36,38\nhut,4,0\n", "", true),
+        ("Land,50,Fläche\nfj,7,18274\n", "", true),
+        ("0,1,2\n7,8,9\n", "", true),
+        ("Code,Value\nfj,Suva\n", "", true),
+        ("name,ID\nAnn,7\n", "", false),
+        ("Land;Ort\nfj;Suva\n", "--key land", false),
+        ("1;2\n3;4\n", "--header-line 1", false),
     ] {
-        assert!(read(text, options).unwrap().0["fj"].is_object(), "{text}");
+        let (values, warnings) = read(text, options).unwrap();
+        let rows = Vec::from_iter(values.as_object().unwrap().values());
+        assert!(rows.len() == 1 && rows[0].is_object(), "{text}");
+        assert_eq!(warnings.contains("header row"), is_reported, "{text}");
     }
 }
