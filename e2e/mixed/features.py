@@ -71,6 +71,10 @@ def append_to_list(eu: Node, _us: Node) -> None:
     eu.call("POST", "/v1/batch", {"operations": operations})
 
 
+def merge_null(eu: Node, _us: Node) -> None:
+    eu.call("POST", key_path("nullable", "a") + "/ops", {"merge": {"owner": None}})
+
+
 def change_policy(eu: Node, _us: Node) -> None:
     """Changes a policy and reverts it, which leaves a record for the change feed."""
     declared = eu.overrides["collections"]
@@ -195,6 +199,7 @@ FEATURES = [
     ),
     Feature(10, [{"name": "boards", "type": "Revisions", "databaseAdmins": "Administrators"}], declare_issuer),
     Feature(10, [{"name": "imported", "type": "Mixed"}], append_to_list),
+    Feature(10, [{"name": "nullable", "type": "Document"}], merge_null),
     Feature(10, connected=log_in),
     Feature(10, [{"name": "mirrored", "type": "Register"}], change_policy),
     Feature(10, [{"name": "disputed", "type": "Register", "conflicts": {"policy": "KeepSiblings"}}], partitioned=write_draft),

@@ -95,6 +95,8 @@ impl Level {
     pub const BULK_DELETES: Level = Level::TENTH;
     /// A PATCH can append to a Mixed key.
     pub const MIXED_APPENDS: Level = Level::TENTH;
+    /// Documents have the operation `merge`.
+    pub const DOCUMENT_MERGES: Level = Level::TENTH;
     /// Deleted and expired counters are garbage-collected.
     pub const COUNTER_GC: Level = Level::TENTH;
     /// Mixed keys can be streams.

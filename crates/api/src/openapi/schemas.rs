@@ -111,6 +111,7 @@ fn operations() -> Shape {
             json!({ "oneOf": [list(&any()), by_name(&list(&any()))] }),
         ),
         ("put", by_name(&any())),
+        ("merge", by_name(&any())),
         ("restore", flag()),
         ("purge", flag()),
         ("touch", flag()),

@@ -106,7 +106,8 @@ fn set_json(
         DataType::Counter => {
             // Cells of a table are text.
             let digits = value.get().trim_matches('"');
-            let number: i64 = serde_json::from_str(digits).map_err(|_| wrong("a whole number"))?;
+            let number: i64 =
+                serde_json::from_str(digits).map_err(|_| wrong("a whole number within 64 bits"))?;
             operation.ops = Some(raw(&json!({ "reset": true, "increment": number }))?);
         }
         DataType::Set => match parsed(&value)? {

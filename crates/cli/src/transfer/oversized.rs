@@ -1,4 +1,4 @@
-//! Finds exported keys that only concurrent writes in several regions can produce. One region cannot write them, so no import can.
+//! Finds exported keys that exceed a limit of their type, usually after concurrent writes. No sequence of writes in one region recreates them.
 
 use atoll_api::http::{KeyItem, REQUEST_BYTES_MAX, VALUE_BYTES_MAX};
 use atoll_api::manifest::DataType;
@@ -32,7 +32,7 @@ pub(super) fn exceeded_limit(data_type: DataType, item: &KeyItem) -> Option<&'st
             let write = line::operation("", data_type, item.clone()).ok()?;
             split(&write, data_type, &[], usize::MAX)
                 .is_none()
-                .then_some("one field, or all null fields together, exceed 1 MiB")
+                .then_some("one field exceeds 1 MiB")
         }
         DataType::Register
         | DataType::Document

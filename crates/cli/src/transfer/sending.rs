@@ -8,7 +8,7 @@ use atoll_client::{Client, ClientError, WriteOptions};
 use futures_util::future::join_all;
 
 use super::siblings;
-use super::split::{PAYLOAD_BYTES_MAX, split};
+use super::split::{PAYLOAD_BYTES_MAX, needs_level_ten, split};
 use crate::failure::Failure;
 
 /// Writes of one key each that are on their way at once.
@@ -20,9 +20,6 @@ const TOGETHER_BYTES_MAX: usize = 8 << 20;
 const TOGETHER_MAX: usize = 5000;
 /// Fields or elements per part of a large key, and parts per request. Small nodes and long field names need the later sizes.
 const PART_SIZES: [(usize, usize); 4] = [(8000, 8), (8000, 1), (500, 1), (32, 1)];
-
-/// The feature level that allows appending to a Mixed key.
-const APPENDS_LEVEL: u8 = 10;
 
 /// The write of one record. With `delete` beside its value, the Document is written and then soft-deleted.
 #[derive(Clone)]
@@ -127,13 +124,17 @@ impl Sender<'_> {
                 result => return result,
             }
         }
-        // The first part must not replace a key that cannot be completed.
-        let can_split = self.data_type != DataType::Mixed || self.can_append().await?;
-        let sizes: &[(usize, usize)] = if can_split { &PART_SIZES } else { &[] };
-        for &(slots_max, parts_max) in sizes {
+        for (slots_max, parts_max) in PART_SIZES {
             let Some(parts) = split(&one.write, self.data_type, self.declared, slots_max) else {
                 break;
             };
+            // The first part must not replace a key that cannot be completed.
+            let is_gated = parts
+                .iter()
+                .any(|part| needs_level_ten(part, self.data_type));
+            if is_gated && !self.has_level_ten().await? {
+                break;
+            }
             let number = one.number;
             let parts: Vec<Numbered> = parts
                 .into_iter()
@@ -151,9 +152,9 @@ impl Sender<'_> {
         }
     }
 
-    async fn can_append(self) -> Result<bool, ClientError> {
+    async fn has_level_ten(self) -> Result<bool, ClientError> {
         let status = Box::pin(self.client.status()).await?;
-        Ok(status.level.is_some_and(|level| level.now >= APPENDS_LEVEL))
+        Ok(status.level.is_some_and(|level| level.now >= 10))
     }
 
     async fn in_parts(self, mut parts: &[Numbered], parts_max: usize) -> Result<(), ClientError> {

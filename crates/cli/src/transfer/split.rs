@@ -12,11 +12,12 @@ use serde_json::{Map, Value};
 pub(super) const PAYLOAD_BYTES_MAX: usize = REQUEST_BYTES_MAX - (16 << 10);
 /// The store's limit for the path of a Document's field, in which each name takes two extra bytes.
 const PATH_BYTES_MAX: usize = 4096;
+/// Smaller values of declared fields, such as foreign keys, never get a placeholder.
+const SMALL_FIELD_BYTES: usize = 8 << 10;
 
 /// Parts that set at most `slots_max` fields or elements each. Returns `None` if something indivisible is too large.
 ///
-/// A Document's first part has the fields at the JSON pointers `declared`, as far as they fit. Those that are required
-/// or select the home region must come first.
+/// A Document's first part has the fields at the JSON pointers `declared`, which can be required or select the home region.
 pub(super) fn split(
     write: &BatchItem,
     data_type: DataType,
@@ -30,8 +31,12 @@ pub(super) fn split(
         bytes_max: VALUE_BYTES_MAX,
         ..Packer::default()
     };
+    let mut parts_with_nulls = 0;
     let (puts, bytes_max) = match data_type {
-        DataType::Document => (packer.document(fields, declared)?, VALUE_BYTES_MAX),
+        DataType::Document => {
+            parts_with_nulls = packer.document(&write.key, fields, declared)?;
+            (1, VALUE_BYTES_MAX)
+        }
         DataType::Set | DataType::Map => {
             packer.operations(fields)?;
             (0, VALUE_BYTES_MAX)
@@ -64,6 +69,8 @@ pub(super) fn split(
         part.delete = write.delete && index + 1 == count;
         let (change, text) = if index < puts && !is_binary {
             (&mut part.put, text)
+        } else if index < parts_with_nulls {
+            (&mut part.ops, format!(r#"{{"merge":{text}}}"#))
         } else if data_type == DataType::Document {
             (&mut part.patch, text)
         } else if data_type == DataType::Mixed {
@@ -78,6 +85,12 @@ pub(super) fn split(
         parts.push(part);
     }
     (count > 0).then_some(parts)
+}
+
+/// Whether a part appends to a Mixed key, or merges into a Document.
+pub(super) fn needs_level_ten(part: &BatchItem, data_type: DataType) -> bool {
+    (data_type == DataType::Mixed && part.patch.is_some())
+        || (data_type == DataType::Document && part.ops.is_some())
 }
 
 /// JSON can take six bytes for each byte of a binary value.
@@ -96,18 +109,21 @@ struct Packer {
     bytes: usize,
     slots_max: usize,
     bytes_max: usize,
-    /// Whether each part repeats the previous part.
-    is_cumulative: bool,
 }
 
 type Leaf<'a> = (Vec<&'a str>, &'a Value);
 
 impl Packer {
-    /// Returns the number of leading parts that are PUTs. The other parts are merge patches.
-    fn document(&mut self, fields: &Map<String, Value>, declared: &[String]) -> Option<usize> {
-        let mut leaves = Vec::new();
+    /// Returns the number of leading parts that can contain nulls, which a patch cannot store.
+    fn document(
+        &mut self,
+        key: &str,
+        fields: &Map<String, Value>,
+        declared: &[String],
+    ) -> Option<usize> {
+        let (mut leaves, mut postponed) = (Vec::new(), Vec::new());
         collect_leaves(fields, &[], &mut leaves)?;
-        self.is_cumulative = true;
+        self.bytes_max -= r#"{"merge":}"#.len();
         for pointer in declared {
             let names: Vec<String> = pointer
                 .split('/')
@@ -115,33 +131,33 @@ impl Packer {
                 .map(|name| name.replace("~1", "/").replace("~0", "~"))
                 .collect();
             let names: Vec<&str> = names.iter().map(String::as_str).collect();
-            if let Some(index) = leaves.iter().position(|(path, _)| path.starts_with(&names))
-                && self.bytes + bytes_of(&leaves[index].0, leaves[index].1) <= self.bytes_max
-            {
-                let (path, value) = leaves.remove(index);
+            let Some(index) = leaves.iter().position(|(path, _)| path.starts_with(&names)) else {
+                continue;
+            };
+            let (path, value) = leaves.remove(index);
+            let bytes = bytes_of(&path, value);
+            if bytes <= SMALL_FIELD_BYTES || self.bytes + bytes <= self.bytes_max / 2 {
                 self.set(&path, value);
+                continue;
             }
+            // Required fields can exceed one write together. A placeholder has the field's type, and is unique.
+            let placeholder = match value {
+                Value::Array(_) => Value::Array(Vec::new()),
+                Value::String(_) => Value::String(format!("incomplete import of {key}")),
+                other => other.clone(),
+            };
+            self.set(&path, &placeholder);
+            postponed.push((path, value));
         }
-        // A patch cannot store null. A PUT can, and only the fields that it changes count towards its limit.
         for (path, value) in leaves.iter().filter(|(_, value)| value.is_null()) {
             self.set(path, value);
-            if self
-                .parts
-                .last()
-                .is_some_and(|part| part.len() > VALUE_BYTES_MAX)
-            {
-                return None;
-            }
         }
-        self.is_cumulative = false;
-        let puts = self.parts.len() + 1;
-        if puts > 1 {
-            self.flush();
-        }
-        for (path, value) in leaves.iter().filter(|(_, value)| !value.is_null()) {
+        let parts_with_nulls = self.parts.len() + 1;
+        leaves.retain(|(_, value)| !value.is_null());
+        for (path, value) in postponed.iter().chain(&leaves) {
             self.set(path, value);
         }
-        Some(puts)
+        Some(parts_with_nulls)
     }
 
     fn mixed(&mut self, content: &Map<String, Value>) -> Option<()> {
@@ -217,9 +233,7 @@ impl Packer {
             self.parts.push(self.current.to_string());
         }
         (self.slots, self.bytes) = (0, 0);
-        if !self.is_cumulative {
-            self.current = Value::Null;
-        }
+        self.current = Value::Null;
     }
 }
 
@@ -277,9 +291,9 @@ mod tests {
         let document = json!({"a": {"b": 1, "c": null}, "d": null, "e": {}, "f": [null]});
         let expected = [
             r#"{"put":{"d":null}}"#,
-            r#"{"put":{"d":null,"a":{"c":null}}}"#,
-            r#"{"patch":{"e":{},"f":[null]}}"#,
+            r#"{"ops":{"merge":{"a":{"c":null}}}}"#,
             r#"{"patch":{"a":{"b":1}}}"#,
+            r#"{"patch":{"e":{},"f":[null]}}"#,
         ];
         assert_eq!(parts(DataType::Document, &document, 2).unwrap(), expected);
     }

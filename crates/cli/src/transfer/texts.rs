@@ -1,6 +1,6 @@
 //! The lines of a collection of type Text: each has all of a text as one update, in `valueBase64`.
 
-use atoll_api::http::{BatchItem, KeyItem};
+use atoll_api::http::{BatchItem, KeyItem, Reason};
 use atoll_client::{Client, Content, ReadOptions, WriteOptions};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -33,13 +33,23 @@ pub(super) async fn write(client: &Client, line: &BatchItem) -> Result<(), Failu
     let update = STANDARD.decode(line.put_base64.as_deref().unwrap_or_default());
     let update =
         update.map_err(|error| Failure::new(format!("valueBase64 is not base64: {error}")))?;
-    client
+    let written = client
         .update_text(
             &line.collection,
             &line.key,
             update.into(),
             &WriteOptions::default(),
         )
-        .await?;
-    Ok(())
+        .await;
+    let Err(error) = written else {
+        return Ok(());
+    };
+    // The size limit counts an update even if the text already contains it.
+    if error.reason() == Some(Reason::TooLarge) {
+        let stored = Box::pin(read(client, &line.collection, line.key.clone())).await;
+        if matches!(stored, Ok(Some(item)) if item.value_base64 == line.put_base64) {
+            return Ok(());
+        }
+    }
+    Err(error.into())
 }

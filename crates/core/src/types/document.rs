@@ -30,7 +30,7 @@ use crate::intent::{Action, Intent};
 use crate::level::Level;
 use crate::path::Path;
 use crate::provenance::Lineage;
-use crate::rejection::Rejection;
+use crate::rejection::{Refusal, Rejection};
 use crate::scalar::Scalar;
 use crate::slot::Slot;
 use crate::state::{ReadState, SlotName};
@@ -65,6 +65,13 @@ impl Rules for Document {
             Action::Ops(text) => match serde_json::from_slice::<Json>(text) {
                 Ok(ops) if ops == json!({"restore": true}) => Ok(Change::Restore),
                 Ok(ops) if ops == json!({"purge": true}) => Ok(Change::Purge),
+                Ok(Json::Object(mut ops)) if ops.len() == 1 => match ops.remove("merge") {
+                    Some(Json::Object(fields)) => {
+                        extent::check_paths(path_bytes(&fields, 0), text)?;
+                        Ok(Change::Merge(fields))
+                    }
+                    _ => Err(no_such_operation()),
+                },
                 _ => Err(no_such_operation()),
             },
             Action::Redis(_) | Action::Transfer(_) => Err(no_such_operation()),
@@ -84,6 +91,11 @@ impl Rules for Document {
             (Change::Patch(fields), Level::FIRST) => level_one::patch(keyed, fields),
             (Change::Put(fields), _) => edit::put(keyed, fields),
             (Change::Patch(fields), _) => edit::patch(keyed, fields),
+            (Change::Merge(_), level) if level < Level::DOCUMENT_MERGES => {
+                let problem = "the operation merge requires feature level 10";
+                Err(Refusal::RegionTooOld.because(problem.into()).into())
+            }
+            (Change::Merge(fields), _) => edit::merge(keyed, fields),
             (_, level) if level < Level::FOURTH => Err(no_such_operation().into()),
             (Change::Restore, _) => soft::restore(keyed),
             (Change::Purge, _) => soft::purge(keyed),
@@ -140,6 +152,8 @@ impl Rules for Document {
 pub(super) enum Change {
     Put(Fields),
     Patch(Fields),
+    /// A patch in which `null` is a value.
+    Merge(Fields),
     Restore,
     Purge,
 }
@@ -150,7 +164,7 @@ pub(crate) fn written_field(intent: &Intent, path: &Path) -> Option<Scalar> {
         Some(change) => change,
         None => &Document::parse(&intent.action).ok()?,
     };
-    let (Change::Put(fields) | Change::Patch(fields)) = change else {
+    let (Change::Put(fields) | Change::Patch(fields) | Change::Merge(fields)) = change else {
         return None;
     };
     let mut names = path.segments().into_iter().flat_map(String::from_utf8);
@@ -160,6 +174,12 @@ pub(crate) fn written_field(intent: &Intent, path: &Path) -> Option<Scalar> {
             .try_fold(first, |value, name| value.get(name))?
             .clone(),
     )
+}
+
+/// Whether an action is the operation `merge` of a Document.
+#[must_use]
+pub fn is_document_merge(action: &Action) -> bool {
+    matches!(Document::parse(action), Ok(Change::Merge(_)))
 }
 
 fn no_such_operation() -> Rejection {

@@ -23,6 +23,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 pub use self::counter::counter_change;
+pub use self::document::is_document_merge;
 pub(crate) use self::document::{births_of, members, purge as purge_document, written_field};
 pub use self::map::{FieldKind, field_kinds};
 pub(crate) use self::revisions::only_by_couch;

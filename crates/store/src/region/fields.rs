@@ -15,7 +15,7 @@ use atoll_core::scalar::Scalar;
 use atoll_core::state::SlotName;
 use atoll_core::view::Lens;
 use atoll_core::{CollectionName, Key, Slot, Timestamp};
-use atoll_core::{Level, Path, expiry};
+use atoll_core::{Level, Path, expiry, types};
 
 use super::{NewConflict, Resolution, Work};
 use crate::error::StoreError;
@@ -330,7 +330,7 @@ impl Work<'_> {
         let is_fault = |path: &&Path| match intent.action {
             Action::Put(_) => true,
             Action::Patch(_) => !lacked.contains(path),
-            _ => false,
+            _ => !lacked.contains(path) && types::is_document_merge(&intent.action),
         };
         lacking.into_iter().find(is_fault).map_or(Ok(()), |path| {
             let (field, key) = (path.pointer(), intent.key.as_str());

@@ -64,13 +64,15 @@ async fn keys_beyond_the_limits_of_one_write_are_imported_in_parts() {
         ("cache", "type: Mixed"),
         (
             "documents",
-            "type: Document, fields: [{path: /a}, {path: /b}, {path: /z/owner, required: true}]",
+            "type: Document, fields: [{path: /a, required: true}, {path: /b, required: true}, {path: /z/owner, required: true}]",
         ),
     ]))
     .await;
     let (numbers, long) = (Vec::from_iter(0..10_500), "x".repeat(600_000));
     let map = json!({"a": long, "b": long, "n": 7, "s": [1]});
-    let document = json!({"a": long, "b": long, "z": {"none": null, "owner": "ann"}});
+    let nulls = Value::from_iter((0..600).map(|n| (format!("{n:02000}"), Value::Null)));
+    let document =
+        json!({"a": long, "b": long, "nulls": nulls, "z": {"none": null, "owner": "ann"}});
     for (collection, line) in [
         ("sets", json!({"key": "k", "value": numbers})),
         (
@@ -93,6 +95,44 @@ async fn keys_beyond_the_limits_of_one_write_are_imported_in_parts() {
         let exported: Value =
             serde_json::from_str(&store.atoll(&format!("export {collection}"))).unwrap();
         assert!(exported == line, "{collection} differs");
+    }
+}
+
+#[tokio::test]
+async fn a_merge_stores_null_except_in_a_required_field() {
+    let spec = "type: Document, fields: [{path: /owner, required: true}]";
+    let store = Store::start(&manifest(&[("notes", spec)])).await;
+    let script = r#"
+        eu POST notes/keys/k/ops {"merge": {"a": null}} => 400 required
+        eu PUT notes/keys/k {"a": {"b": 1, "c": 2}, "owner": "ann"}
+        eu POST notes/keys/k/ops {"merge": {"a": {"b": null}, "d": {"e": null}}}
+        eu POST notes/keys/k/ops {"merge": {"owner": null}} => 400 required
+        settle
+    "#;
+    store.play(script).await;
+    let expected = json!({"a": {"b": null, "c": 2}, "d": {"e": null}, "owner": "ann"});
+    assert_eq!(store.ok("ap GET notes/keys/k").await, expected);
+}
+
+#[tokio::test]
+async fn a_text_above_half_the_size_limit_can_be_imported_again() {
+    use base64::Engine as _;
+
+    let store = Store::start(&manifest(&[("texts", "type: Text")])).await;
+    // One client inserts a string of 9 MiB into the root `t`, and deletes nothing.
+    let mut update = vec![1, 1, 7, 0, 4, 1, 1, b't', 0x80, 0x80, 0xC0, 4];
+    update.resize(update.len() + (9 << 20), b'x');
+    update.push(0);
+    let update = base64::engine::general_purpose::STANDARD.encode(update);
+    let path = store.dev.directory.path().join("texts.ndjson");
+    fs::write(
+        &path,
+        json!({"key": "k", "valueBase64": update}).to_string(),
+    )
+    .unwrap();
+    for _ in 0..2 {
+        let told = store.atoll(&format!("import texts {}", path.display()));
+        assert_eq!(told, "1 key written\n");
     }
 }
 

@@ -35,6 +35,14 @@ pub(super) fn patch<S: ReadState>(keyed: &Keyed<'_, S>, fields: &Fields) -> Writ
     Ok(edit.writes)
 }
 
+/// Like [`patch`], but stores `null`.
+pub(super) fn merge<S: ReadState>(keyed: &Keyed<'_, S>, fields: &Fields) -> Writes<S> {
+    let mut edit = Edit::new(keyed, None);
+    edit.stores_null = true;
+    edit.object(&edit.field(Path::root(), None)?, fields)?;
+    Ok(edit.writes)
+}
+
 /// Puts a tombstone at the root.
 pub(super) fn delete<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
     let mut edit = Edit::new(keyed, None);
@@ -46,6 +54,8 @@ struct Edit<'a, S> {
     keyed: &'a Keyed<'a, S>,
     /// For a PUT: all slots of the key, in path order.
     whole: Option<&'a [(Path, Slot)]>,
+    /// Otherwise `null` removes a field.
+    stores_null: bool,
     writes: Vec<SlotWrite>,
 }
 
@@ -67,6 +77,7 @@ impl<'a, S: ReadState> Edit<'a, S> {
         Edit {
             keyed,
             whole,
+            stores_null: whole.is_some(),
             writes: Vec::new(),
         }
     }
@@ -135,7 +146,7 @@ impl<'a, S: ReadState> Edit<'a, S> {
             let field = self.field(path.child(name.as_bytes()), Some(births))?;
             match value {
                 Json::Object(inner) => self.object(&field, inner)?,
-                Json::Null if !self.is_put() => self.remove(&field)?,
+                Json::Null if !self.stores_null => self.remove(&field)?,
                 leaf => {
                     let value = Value::json(leaf.to_string());
                     if !self.is_put() || self.settles(&field) || !self.saw(&field, &value)? {
@@ -161,7 +172,7 @@ impl<'a, S: ReadState> Edit<'a, S> {
             let path = path.child(name.as_bytes());
             match value {
                 Json::Object(inner) => self.create(&path, inner, false, true),
-                Json::Null if !self.is_put() => {}
+                Json::Null if !self.stores_null => {}
                 leaf => self.writes.push(self.keyed.assign(
                     path,
                     &Slot::default(),
