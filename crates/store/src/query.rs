@@ -5,6 +5,7 @@ use std::ops::{Bound, ControlFlow};
 use bytes::Bytes;
 
 use atoll_core::content::Content;
+use atoll_core::lifetime::Outlived;
 use atoll_core::state::{ConflictId, LedgerRow, ReadState};
 use atoll_core::view::{self, Lens};
 use atoll_core::{CollectionName, Key, Path, Slot, Timestamp, expiry, types};
@@ -117,20 +118,34 @@ pub fn slots_within(
 
 /// Whether a key of a type with plain keys is present. Holds one slot at a time.
 pub(crate) fn is_present(read: &dyn Read, lens: &Lens<'_>, key: &Key) -> Result<bool, StoreError> {
+    Ok(first_present(read, lens, key, None)?.is_some())
+}
+
+/// The first slot that makes such a key present, without its `outlived` part.
+fn first_present(
+    read: &dyn Read,
+    lens: &Lens<'_>,
+    key: &Key,
+    outlived: Option<&Outlived>,
+) -> Result<Option<(Path, Slot)>, StoreError> {
     let prefix = slot_key::key_prefix(&lens.spec.name, key);
-    let shows_key = |place: &[u8], value: &[u8]| -> Result<bool, StoreError> {
+    let shows_key = |place: &[u8], value: &[u8]| -> Result<Option<(Path, Slot)>, StoreError> {
         let path = slot_key::decode_path(&place[prefix.len()..])?;
-        let slot = slot::decode(Bytes::copy_from_slice(value))?;
-        Ok(types::is_present(lens, &[(path, slot)]))
+        let mut slot = slot::decode(Bytes::copy_from_slice(value))?;
+        if let Some(outlived) = outlived {
+            outlived.hide(&path, &mut slot);
+        }
+        let one = (path, slot);
+        Ok(types::is_present(lens, std::slice::from_ref(&one)).then_some(one))
     };
-    let mut found = Ok(false);
+    let mut found = Ok(None);
     read.scan_prefix(
         Family::State,
         &prefix,
         Direction::Forward,
         &mut |place, value| {
             found = shows_key(place, value);
-            flow(matches!(found, Ok(false)))
+            flow(matches!(found, Ok(None)))
         },
     )?;
     found
@@ -233,6 +248,7 @@ pub(crate) fn scan_page(
         next: None,
         key_began_at: 0,
         skipped: None,
+        uncertain: Vec::new(),
     };
     loop {
         let mut failed = None;
@@ -267,6 +283,12 @@ pub(crate) fn scan_page(
         }
     }
     paging.finish_key();
+    while let Some((position, outlived)) = paging.uncertain.pop() {
+        match first_present(read, lens, &paging.done[position].0, Some(&outlived))? {
+            Some(slot) => paging.done[position].1[1] = slot,
+            None => drop(paging.done.remove(position)),
+        }
+    }
     Ok((paging.done, paging.next))
 }
 
@@ -282,6 +304,8 @@ struct Paging<'a> {
     key_began_at: usize,
     /// A key that is known to be present, so that the scan can seek past its other slots.
     skipped: Option<Key>,
+    /// The positions in `done` of keys whose one retained slot is outlived. Their other slots decide.
+    uncertain: Vec<(usize, Outlived)>,
 }
 
 impl Paging<'_> {
@@ -334,13 +358,20 @@ impl Paging<'_> {
             if self.bounds.reverse {
                 slots.reverse();
             }
+            let outlived = slots
+                .first()
+                .filter(|_| self.bounds.names_only)
+                .and_then(|(_, root)| root.outlived(self.bounds.now_ms));
             expiry::hide(&mut slots, || self.bounds.now_ms);
             let is_kept = self.bounds.with_soft_deleted
                 && slots
                     .first()
                     .is_some_and(|(path, root)| path.is_root() && root.is_soft_deleted());
             let is_visible = is_kept || types::is_present(self.lens, &slots);
-            if self.scan.accepts(is_visible, &slots) {
+            let outlived = outlived.filter(|_| !is_visible && slots.len() > 1);
+            if self.scan.accepts(is_visible || outlived.is_some(), &slots) {
+                let position = self.done.len();
+                self.uncertain.extend(outlived.map(|part| (position, part)));
                 self.done.push((key, slots));
             }
         }
