@@ -104,10 +104,13 @@ impl EntryWrite<'_> {
             *index += self.operation.additions();
             return Ok(0);
         }
-        if self.operation.writes.len() >= BULK_INSERTS_MIN {
-            return self.apply_many(state, index);
-        }
         let mut conflicts = 0;
+        if let Some(discarded) = &self.operation.merging.discarded {
+            conflicts += discarded.record(state, self.entry, self.operation.slot(&Path::root()))?;
+        }
+        if self.operation.writes.len() >= BULK_INSERTS_MIN {
+            return Ok(conflicts + self.apply_many(state, index)?);
+        }
         for write in self.operation.writes.stream() {
             conflicts += self.apply_one(state, &write, index)?;
         }

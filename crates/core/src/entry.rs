@@ -16,7 +16,7 @@ use crate::home::Declaration;
 use crate::idempotency::Idempotency;
 use crate::ids::{CollectionName, Dot, Key, RegionName, ReplicaId};
 use crate::level::Level;
-use crate::lifetime::Lifetime;
+use crate::lifetime::{Discarded, Lifetime};
 use crate::member::MemberChange;
 use crate::path::Path;
 use crate::provenance::{Births, Keeps, Lineage};
@@ -101,7 +101,7 @@ pub struct Operation {
 }
 
 /// What an operation's origin decided about concurrent operations. Below level 10, this is always the default.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Merging {
     /// The lifetime to which its root mark belongs.
     pub lifetime: Option<Lifetime>,
@@ -114,6 +114,8 @@ pub struct Merging {
     /// Its version is a [ledger note](crate::types::mixed::hidden_increments) with this written time, which makes the note lose.
     /// The entry keeps its own time, because point-in-time restores depend on that.
     pub ledger_note: Option<Timestamp>,
+    /// It removes this data as expired, and adds a ledger row for it.
+    pub discarded: Option<Box<Discarded>>,
 }
 
 /// A change of one slot.

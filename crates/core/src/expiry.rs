@@ -53,9 +53,11 @@ impl Slot {
             self.current()
                 .filter(move |version| is_hidden || version.content.is_live())
         };
-        let longest = versions().filter_map(Version::expires).max()?;
+        let longest = versions()
+            .filter_map(|version| self.expiry_of(version))
+            .max()?;
         versions()
-            .all(|version| version.expires().is_some() || version.yields_to(longest))
+            .all(|version| self.expiry_of(version).is_some() || version.yields_to(longest))
             .then_some(longest)
     }
 }

@@ -6,8 +6,11 @@
 //! Invariant: readers hide exactly what [`Outlived::removal`] removes. Hiding stores nothing, so a renewal that arrives late
 //! restores the data. Only garbage collection, or a write that cannot spare the data, makes the expiry final.
 
+mod discarded;
+mod replacement;
 mod sparing;
 
+pub use self::discarded::Discarded;
 use crate::content::Content;
 use crate::counter::Floor;
 use crate::entry::{Merging, Operation, SlotWrite};
@@ -88,14 +91,14 @@ impl Slot {
         let (mut ended, mut kept): (Vec<&Version>, Vec<&Version>) = self
             .visible()
             .filter(|v| v.content.is_live() || v.provenance.expires.is_some())
-            .partition(|v| v.provenance.expires.is_some_and(|at| at <= cutoff_ms));
-        while let Some(place) = ended
-            .iter()
-            .position(|old| kept.iter().any(|new| renews(new, old)))
-        {
+            .partition(|v| self.expiry_of(v).is_some_and(|end| end.at <= cutoff_ms));
+        while let Some(place) = ended.iter().position(|old| {
+            let end = self.expiry_of(old);
+            kept.iter().any(|new| renews(new, old, end))
+        }) {
             kept.push(ended.remove(place));
         }
-        let expires = ended.iter().copied().filter_map(Version::expires).max()?;
+        let expires = ended.iter().filter_map(|v| self.expiry_of(v)).max()?;
         if kept.iter().all(|v| v.lifetime().is_none()) {
             let data = Data::Roots(ended.iter().map(|v| v.dot).collect());
             return kept
@@ -137,6 +140,13 @@ impl Outlived {
         match &self.data {
             Data::Covered(covered) => Some(covered),
             Data::Roots(_) => None,
+        }
+    }
+
+    fn includes(&self, root_version: Dot) -> bool {
+        match &self.data {
+            Data::Covered(covered) => covered.covers(root_version),
+            Data::Roots(dots) => dots.contains(&root_version),
         }
     }
 
@@ -312,12 +322,9 @@ fn has_unmarked_data<S: ReadState>(
         .map_err(Failure::State)
 }
 
-/// Whether `new` extends the life of the concurrent version `old`.
-fn renews(new: &Version, old: &Version) -> bool {
-    let is_in_time = old
-        .provenance
-        .expires
-        .is_none_or(|at| new.written().millis() < at);
+/// Whether `new` extends the life of the concurrent version `old`, which expires at `end`.
+fn renews(new: &Version, old: &Version, end: Option<Expires>) -> bool {
+    let is_in_time = end.is_none_or(|end| new.written().millis() < end.at);
     !new.is_passive() && (is_in_time || shares_lifetime(new, old))
 }
 
@@ -326,20 +333,22 @@ fn shares_lifetime(new: &Version, old: &Version) -> bool {
     if let (Some(a), Some(b)) = (new.lifetime(), old.lifetime()) {
         return a.first <= b.last && b.first <= a.last;
     }
-    let births = &old.provenance.births;
     new.provenance.level < Level::LIFETIMES
         || match &old.content {
             // A merge function combines the changes of all versions.
             Content::Value(_) => matches!(old.provenance.keeps, Keeps::Changes(_)),
             // A Document that replaced another has cleared that one's fields, so an update of the other needs the new fields.
             Content::Object | Content::Tombstone => {
-                births.is_empty()
+                old.provenance.births.is_empty()
                     || old.provenance.belongs_to(&new.provenance.births)
-                    || births
-                        .iter()
-                        .any(|birth| new.provenance.births.iter().any(|other| other == birth))
+                    || shares_birth(new, old)
             }
         }
+}
+
+fn shares_birth(one: &Version, other: &Version) -> bool {
+    let mut births = one.provenance.births.iter();
+    births.any(|birth| other.provenance.births.iter().any(|same| same == birth))
 }
 
 /// An origin's sum cannot be split, so it stays if it includes a later increment.

@@ -235,6 +235,14 @@ pub struct Verdict {
 #[must_use]
 pub fn verdict(lens: &Lens<'_>, row: &LedgerRow) -> Verdict {
     let (first, second) = (row.first, row.second);
+    if row.is_expiry() {
+        return Verdict {
+            kind: "update-delete",
+            policy: "Expiry",
+            outcome: "delete-kept",
+            winner: Some(second.dot),
+        };
+    }
     let is_first_better =
         preference(lens, first, row.precedence.0) > preference(lens, second, row.precedence.1);
     let better = if is_first_better { first } else { second };

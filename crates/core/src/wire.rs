@@ -738,7 +738,7 @@ fn without_writes(operation: &Operation) -> pb::Operation {
         context: context.as_ref().map(Into::into),
         lineage: lineage.as_ref().map(Into::into),
         expires: *expires,
-        merging: (*merging).into(),
+        merging: merging.clone().into(),
         writes: Vec::new(),
     }
 }

@@ -223,6 +223,11 @@ impl Book {
         self.named.get(key).map_or(&[], Vec::as_slice)
     }
 
+    /// All entries, in no particular order.
+    pub(crate) fn entries(&self) -> impl Iterator<Item = &Entry> {
+        self.entries.values().map(|original| &*original.entry)
+    }
+
     /// How many entries there are.
     pub(crate) fn len(&self) -> usize {
         self.entries.len()

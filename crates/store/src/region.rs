@@ -44,6 +44,7 @@ mod members;
 mod minimum;
 mod mixed;
 mod outcome;
+mod renewals;
 mod repairing;
 mod replies;
 mod restoring;

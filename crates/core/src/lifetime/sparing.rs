@@ -10,7 +10,7 @@ use crate::types::mixed;
 use crate::writer::{Failure, Keyed};
 use crate::{Path, ReplicaId, Slot, SlotWrite, Version, returning};
 
-/// Each write reads the whole key for as long as a part is outlived, so a larger key loses that part at once.
+/// Each write reads the whole key for as long as a part is outlived, so a larger key moves that part to the ledger at once.
 const SLOTS_MAX: usize = 4096;
 
 impl Outlived {

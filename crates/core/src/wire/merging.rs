@@ -2,14 +2,16 @@
 
 use crate::entry::Merging;
 use crate::hlc::Timestamp;
-use crate::lifetime::Lifetime;
+use crate::ids::Dot;
+use crate::lifetime::{Discarded, Lifetime};
+use crate::slot::Partner;
 
 /// The messages.
 pub(super) mod pb {
     use prost::Message;
 
     /// How an operation merges.
-    #[derive(Clone, Copy, PartialEq, Message)]
+    #[derive(Clone, PartialEq, Message)]
     pub struct Merging {
         #[prost(message, optional, tag = "1")]
         pub(super) lifetime: Option<Lifetime>,
@@ -21,6 +23,19 @@ pub(super) mod pb {
         pub(super) spares_until_ms: Option<u64>,
         #[prost(fixed64, optional, tag = "5")]
         pub(super) ledger_note: Option<u64>,
+        #[prost(message, optional, boxed, tag = "6")]
+        pub(super) discarded: Option<Box<Discarded>>,
+    }
+
+    /// Data for the ledger row of a removal.
+    #[derive(Clone, PartialEq, Message)]
+    pub struct Discarded {
+        #[prost(message, required, tag = "1")]
+        pub(super) dot: crate::wire::pb::Dot,
+        #[prost(fixed64, tag = "2")]
+        pub(super) time: u64,
+        #[prost(message, optional, tag = "3")]
+        pub(super) value: Option<crate::wire::pb::Value>,
     }
 
     /// One lifetime of a key.
@@ -37,19 +52,22 @@ pub(super) mod pb {
 
 impl From<Merging> for Option<pb::Merging> {
     fn from(merging: Merging) -> Self {
+        let is_set = merging != Merging::default();
         let Merging {
             lifetime,
             is_derived,
             counts_deletes,
             spares_until_ms,
             ledger_note,
+            discarded,
         } = merging;
-        (merging != Merging::default()).then(|| pb::Merging {
+        is_set.then(|| pb::Merging {
             lifetime: lifetime.map(Into::into),
             is_derived,
             counts_deletes,
             spares_until_ms,
             ledger_note: ledger_note.map(|time| time.0),
+            discarded: discarded.map(|data| Box::new(pb::Discarded::from(*data))),
         })
     }
 }
@@ -62,6 +80,31 @@ impl From<pb::Merging> for Merging {
             counts_deletes: message.counts_deletes,
             spares_until_ms: message.spares_until_ms,
             ledger_note: message.ledger_note.map(Timestamp),
+            discarded: message
+                .discarded
+                .map(|data| Box::new(Discarded::from(*data))),
+        }
+    }
+}
+
+impl From<Discarded> for pb::Discarded {
+    fn from(Discarded { version, value }: Discarded) -> Self {
+        pb::Discarded {
+            dot: version.dot.into(),
+            time: version.time.0,
+            value: value.as_ref().map(Into::into),
+        }
+    }
+}
+
+impl From<pb::Discarded> for Discarded {
+    fn from(message: pb::Discarded) -> Self {
+        Discarded {
+            version: Partner {
+                time: Timestamp(message.time),
+                dot: Dot::from(&message.dot),
+            },
+            value: message.value.map(Into::into),
         }
     }
 }

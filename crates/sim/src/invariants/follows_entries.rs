@@ -6,6 +6,7 @@
 //!   had seen, each request's once ([`one_application`]).
 //! - The ledger has a row for each version that a concurrent one disagrees with; it names the smallest such.
 //!   A conflict that no policy decides is resolved by the first write that had seen both.
+//! - The ledger also has a row for each removal that names discarded data.
 //!
 //! Seen to fail: `Mischief::LoseSibling`, `Mischief::LoseRow`; and, by hand, an apply in core that does not
 //! look at narrowed contexts, and a ledger that notes of its first version only whether it creates.
@@ -13,11 +14,12 @@
 use std::collections::BTreeMap;
 
 use atoll_core::conflict::conflict_id;
+use atoll_core::content::Class;
 use atoll_core::retries::Retraction;
 use atoll_core::slot::Partner;
 use atoll_core::state::{ConflictId, LedgerRow, SlotName};
 use atoll_core::view;
-use atoll_core::{Content, Dot, Level, Path, ReplicaId, Slot, Timestamp, VersionVector};
+use atoll_core::{Content, Dot, Entry, Level, Path, ReplicaId, Slot, Timestamp, VersionVector};
 
 use super::{Violation, one_application};
 use crate::book::{Book, KeyBook, KeyName, SlotBook, Taking, Written};
@@ -40,6 +42,12 @@ pub(crate) fn check(region: &Snapshot, book: &Book, trimmed: Timestamp) -> Resul
         for (path, slot) in &key.slots {
             add_rows(name, key, path, slot, &mut rows);
         }
+    }
+    for row in book.entries().flat_map(expiry_rows) {
+        rows.insert(
+            conflict_id(&row.at, row.first.dot, row.second.dot),
+            (row, None),
+        );
     }
     rows.retain(|_, (row, _)| row.first.time.max(row.second.time) >= trimmed);
     check_ledger(region, book, &rows).map_err(|what| {
@@ -86,9 +94,13 @@ fn check_key(
             }
         }
         for (by, retraction) in &written.retractions {
+            let has_row = book
+                .original(*by)
+                .is_some_and(|original| !expiry_rows(&original.entry).is_empty());
             if let Retraction::Version(dot, _) = retraction
                 && !one_application::has_copy(*dot, book)
-                && !(path.is_root() && key.version(path, *dot).is_some_and(Written::expires))
+                && !(path.is_root()
+                    && (has_row || key.version(path, *dot).is_some_and(Written::expires)))
             {
                 return Err(format!(
                     "{}: {by} retracts {dot}, which has neither a copy nor an expiry",
@@ -113,6 +125,25 @@ fn standing(key: &KeyBook, path: &Path, slot: &SlotBook) -> Vec<Dot> {
     dots.sort_unstable();
     dots.dedup();
     dots
+}
+
+fn expiry_rows(entry: &Entry) -> Vec<LedgerRow> {
+    let rows = entry.operations.iter().filter_map(|operation| {
+        Some(LedgerRow {
+            first: operation.merging.discarded.as_ref()?.version,
+            second: Partner {
+                time: entry.time,
+                dot: entry.dot,
+            },
+            at: operation.slot(&Path::root()),
+            classes: (Class::Value, Class::Swept),
+            precedence: Default::default(),
+            creates: false,
+            named_by_first: true,
+            named_by_second: true,
+        })
+    });
+    rows.collect()
 }
 
 /// The rows of one slot: every version against every other.

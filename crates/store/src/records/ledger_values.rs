@@ -36,8 +36,8 @@ pub(crate) fn decode(row: &LedgerRow, bytes: Bytes) -> Result<[Option<Content>; 
     } = super::decode(KIND, bytes)?;
     Ok(
         [(row.classes.0, first), (row.classes.1, second)].map(|(class, value)| match class {
-            Class::Tombstone => Some(Content::Tombstone),
-            _ => value.map(|value| Content::Value(value.into())),
+            Class::Tombstone | Class::Swept => Some(Content::Tombstone),
+            Class::Value | Class::Object => value.map(|value| Content::Value(value.into())),
         }),
     )
 }

@@ -8,11 +8,11 @@ use bytes::Bytes;
 
 use atoll_core::expand::Failure;
 use atoll_core::intent::{Action, Intent, Precondition, Rejection};
-use atoll_core::lifetime::Outlived;
 use atoll_core::state::{ReadState as _, SlotName};
-use atoll_core::{Dot, Entry, Level, Operation, Timestamp, expiry, returning, view};
+use atoll_core::{Dot, Entry, Level, Operation, Timestamp, expiry, view};
 
 use super::expiring_parts::{LargeKeys, Step};
+use super::renewals::DISCARDED_BYTES_MAX;
 use super::{Outcome, Work};
 use crate::error::StoreError;
 use crate::records::{self, slot_key};
@@ -22,8 +22,6 @@ use atoll_core::sweep;
 const SLOTS_MAX: usize = 16_384;
 /// So many bytes of a path in the entry count as one more slot.
 const SLOT_PATH_BYTES: usize = 256;
-/// How far the clock of a region that renews a key may be behind.
-const SKEW_MS: u64 = 10_000;
 
 impl Work<'_> {
     /// Sweeps the keys of these records, unless they were renewed. Without records it writes an empty entry.
@@ -31,11 +29,15 @@ impl Work<'_> {
         if self.may_write(now).is_err() || self.recovery.is_under_way() {
             return Ok(Outcome::Done);
         }
+        if self.catalog.level >= Level::LIFETIMES {
+            self.tx.set_now(now.millis());
+        }
         if due.is_empty() {
             self.originate_bare(self.next_entry(now));
         }
         let (mut operations, mut slots, mut outcome) =
             (Vec::with_capacity(due.len()), 0, Outcome::Done);
+        let mut room_bytes = DISCARDED_BYTES_MAX;
         for record in due {
             // Without progress, the next command would stop at the same key.
             if slots >= SLOTS_MAX
@@ -62,11 +64,13 @@ impl Work<'_> {
                         break;
                     }
                 }
-                let (operation, swept) = match outlived {
+                let (mut operation, swept) = match &outlived {
                     Some(part) => part.removal(&self.tx, &root)?,
                     None => expiry::sweep(&self.tx, &root, expires.at)?,
                 };
                 slots += swept;
+                operation.merging.discarded =
+                    self.discarded(&root, outlived.as_ref(), None, &mut room_bytes)?;
                 if self.catalog.level >= Level::BULK_DELETES {
                     let writes = operation.writes.iter();
                     slots += writes
@@ -148,6 +152,7 @@ impl Work<'_> {
             (Vec::<Operation>::new(), Vec::new(), self.tx.damage().times);
         let (mut swept, mut large) = (BTreeSet::new(), LargeKeys::default());
         let (mut trimmed, mut spared) = (BTreeSet::new(), BTreeSet::new());
+        let mut room_bytes = DISCARDED_BYTES_MAX;
         for (place, intent) in intents.iter().enumerate() {
             let spec = self.catalog.collections.get(&intent.collection);
             let is_drafted = spec.is_some_and(|spec| spec.data_type.is_drafted(&intent.action));
@@ -163,18 +168,22 @@ impl Work<'_> {
                 .map_err(Failure::State)?;
             // A draft has already cleared the expired data that it could see.
             let expires = expires.filter(|expires| expires.at <= now.millis() && !is_drafted);
-            if let Some(part) = outlived
+            if let Some(part) = &outlived
                 && expires.is_none()
                 && !trimmed.contains(&root)
                 && !self
-                    .spares(intent, &part, &mut spared)
+                    .spares(intent, part, &mut spared)
                     .map_err(Failure::State)?
             {
                 trimmed.insert(root.clone());
-                operations.push(match self.split_removal(&root, Some(&part), &mut large)? {
+                let mut operation = match self.split_removal(&root, Some(part), &mut large)? {
                     Some(last_part) => last_part,
                     None => part.removal(&self.tx, &root).map_err(Failure::State)?.0,
-                });
+                };
+                operation.merging.discarded = self
+                    .discarded(&root, Some(part), Some(part), &mut room_bytes)
+                    .map_err(Failure::State)?;
+                operations.push(operation);
             }
             let Some(expires) = expires.filter(|_| !swept.contains(&root)) else {
                 continue;
@@ -203,6 +212,9 @@ impl Work<'_> {
                 };
                 operation.merging.counts_deletes =
                     purges && self.catalog.level >= Level::DELETED_FIELDS;
+                operation.merging.discarded = self
+                    .discarded(&root, None, outlived.as_ref(), &mut room_bytes)
+                    .map_err(Failure::State)?;
                 operations.push(operation);
                 swept.insert(root);
             }
@@ -228,35 +240,6 @@ impl Work<'_> {
                 .map_err(Failure::State)?;
         }
         Ok(())
-    }
-
-    /// Whether a write leaves outlived data for a renewal that may still arrive. `spared` has the keys that were already read.
-    fn spares(
-        &self,
-        intent: &Intent,
-        part: &Outlived,
-        spared: &mut BTreeSet<SlotName>,
-    ) -> Result<bool, StoreError> {
-        let root = SlotName::root(&intent.collection, &intent.key);
-        // Escrow shares would count the hidden stock.
-        let spares = self.drafts_as.is_none()
-            && !self.catalog.has_minimum(&intent.collection)
-            && part.is_spared_by(intent, &self.tx.slot(&root)?)
-            && self.may_lack_writes_before(part.expires.at.saturating_add(SKEW_MS))?
-            && (spared.contains(&root) || part.can_stay(&self.tx, &root, self.me())?);
-        spared.extend(spares.then_some(root));
-        Ok(spares)
-    }
-
-    /// Every write that is still to arrive was made after this region's last stable entry, unless a region rejoins.
-    fn may_lack_writes_before(&self, ms: u64) -> Result<bool, StoreError> {
-        let last = Dot::new(self.me(), self.next.stable.get(self.me()));
-        // Whether a carrier is found under its own dot depends on grouping.
-        let logged = self.tx.with_entry(last, |entry| {
-            entry.returns.is_none().then(|| returning::written(entry))
-        })?;
-        let truncated = Timestamp(self.retained.gone_times.get(last.replica));
-        Ok(self.awaits_anybody() || logged.flatten().unwrap_or(truncated).millis() < ms)
     }
 
     pub(super) fn sweep_expired(

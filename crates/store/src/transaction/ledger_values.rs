@@ -35,6 +35,7 @@ impl Transaction<'_> {
         for &conflict in &self.values.fresh {
             // The entry is later than all that its origin has.
             if let Some(row) = self.peek_row(conflict)?
+                && !row.is_expiry()
                 && let Some(value) = self.value_of(&row.at, row.first.dot, row.classes.0)?
             {
                 bytes += QUOTE_BYTES + value.media_type().len() + value.data.len();
@@ -73,6 +74,7 @@ impl Transaction<'_> {
             return Ok(0);
         };
         let first = match first {
+            None if row.is_expiry() => self.discarded_value(&row.at, row.second.dot)?,
             None => self.value_of(&row.at, row.first.dot, row.classes.0)?,
             quoted => quoted,
         };
@@ -116,8 +118,17 @@ impl Transaction<'_> {
         Ok(())
     }
 
+    fn discarded_value(&self, root: &SlotName, removal: Dot) -> Result<Option<Value>, StoreError> {
+        let mut entries = self.entries.borrow_mut();
+        Ok(entries.get(&self.base, removal)?.and_then(|cached| {
+            cached
+                .operations_on(root)
+                .find_map(|operation| operation.merging.discarded.as_ref()?.value.clone())
+        }))
+    }
+
     fn value_of(&self, at: &SlotName, dot: Dot, class: Class) -> Result<Option<Value>, StoreError> {
-        if class == Class::Tombstone {
+        if matches!(class, Class::Tombstone | Class::Swept) {
             return Ok(None);
         }
         let slot = self.slot(at)?;

@@ -3,8 +3,8 @@
 use atoll_core::expiry::{self, Expires, Expiry};
 use atoll_core::intent::{Action, Intent, Precondition};
 use atoll_core::view::Answer;
-use atoll_core::{Value, types};
-use atoll_store::{Command, Upkeep, query, records};
+use atoll_core::{Content, Timestamp, Value, types};
+use atoll_store::{Command, Upkeep, kinds, query, records};
 
 use super::commands::{at, intent, key, name, patch, put};
 use super::redis_clients::Pair;
@@ -55,6 +55,61 @@ fn collect_garbage(pair: &mut Pair, ms: u64) {
         .0
         .apply(0, Command::Upkeep(Upkeep::Expire { now: at(ms), due }));
     assert_eq!(group.expired, 1);
+}
+
+/// The values in the ledger rows of expiries, on which both regions agree.
+fn discarded(pair: &mut Pair) -> Vec<String> {
+    pair.0.settle();
+    let [first, second] = [0, 1].map(|place: usize| {
+        let (region, mut values) = (pair.0.seats[place].region(), Vec::<String>::new());
+        query::conflicts(
+            &**region.engine(),
+            region.catalog(),
+            Timestamp(0),
+            None,
+            None,
+            &mut |conflict| {
+                if conflict.verdict.policy == "Expiry" {
+                    let [Some(Content::Value(value)), Some(Content::Tombstone)] =
+                        &conflict.contents
+                    else {
+                        panic!("{conflict:?}");
+                    };
+                    values.push(String::from_utf8_lossy(&value.data).into_owned());
+                }
+                true
+            },
+        )
+        .unwrap();
+        values
+    });
+    assert_eq!(first, second);
+    first
+}
+
+/// Region 0 replaces a Document with one that expires at 80, while region 1 updates the original.
+fn replaced(updated_ms: u64) -> Pair {
+    let mut pair = Pair::new(None);
+    pair.0.change(0, 10, ("d", "k"), put(r#"{"old":1}"#));
+    pair.0.settle();
+    pair.0.change(0, 20, ("d", "k"), Action::Delete);
+    let replacement = Intent {
+        expiry: Some(Expiry::After(50)),
+        ..intent("d", "k", put(r#"{"secret":1}"#))
+    };
+    pair.0.write(0, 30, &[replacement]);
+    pair.0
+        .change(1, updated_ms, ("d", "k"), patch(r#"{"seen":1}"#));
+    pair.0.settle();
+    pair
+}
+
+fn document(pair: &Pair, ms: u64) -> Answer {
+    let seat = &pair.0.seats[1];
+    let mut slots = query::slots(&**seat.engine(), &name("d"), &key("k")).unwrap();
+    expiry::hide(&mut slots, || at(ms).millis());
+    let lens = seat.region().catalog().lens(&name("d")).unwrap();
+    types::answer(&lens, &slots)
 }
 
 #[test]
@@ -182,6 +237,7 @@ fn a_write_during_catch_up_leaves_items_for_their_renewal() {
             pair.run(1, 250, &format!("{ttl}; {}", write.replace('#', "8")));
             assert_eq!(sum(&pair.read(1, 300, read)), 12, "{write}");
             assert_eq!(sum(&pair.merged(300, read)), 14, "{write}");
+            assert!(discarded(&mut pair).is_empty(), "{write}");
         }
     }
 }
@@ -259,4 +315,88 @@ fn an_update_of_a_replaced_document_does_not_revive_an_expired_creation() {
     expiry::hide(&mut slots, || at(300).millis());
     assert!(slots.is_empty());
     assert!(pair.ledger_rows() > 0);
+}
+
+#[test]
+fn a_late_update_expires_with_the_replacement_and_gets_a_row() {
+    let mut pair = replaced(200);
+    assert_eq!(document(&pair, 300), Answer::Absent);
+    collect_garbage(&mut pair, 300);
+    assert_eq!(discarded(&mut pair), [r#"{"seen":1}"#]);
+
+    let mut pair = replaced(200);
+    pair.0.change(1, 300, ("d", "k"), patch(r#"{"new":1}"#));
+    assert_eq!(discarded(&mut pair), [r#"{"seen":1}"#]);
+    assert_eq!(
+        document(&pair, 300),
+        Answer::One(Value::json(r#"{"new":1}"#))
+    );
+}
+
+#[test]
+fn an_update_in_time_renews_the_replacement() {
+    assert_eq!(
+        document(&replaced(50), 300),
+        Answer::One(Value::json(r#"{"secret":1,"seen":1}"#))
+    );
+}
+
+#[test]
+fn a_write_that_cannot_spare_items_records_them() {
+    for (key, write, catch_up, expected) in [
+        ("k", "sadd k #", "srem k 4", r#"{"set":["2"]}"#),
+        ("k", "hset k # x", "del k", r#"{"hash":{"2":"x"}}"#),
+        ("k", "incrby k #", "set k 9", r#"{"string":"2"}"#),
+        ("c:k", "incrby c:k #", "del c:k", "2"),
+    ] {
+        let mut pair = recreated(key, write);
+        pair.run(0, 90, &format!("pexpire {key} 900"));
+        pair.0.deliver(0, 1, 1);
+        pair.run(1, 250, catch_up);
+        assert_eq!(discarded(&mut pair), [expected]);
+    }
+}
+
+#[test]
+fn a_write_to_a_large_key_records_the_items_that_await_a_renewal() {
+    let mut pair = recreated("k", "sadd k #");
+    let items = Vec::from_iter((0..5000).map(|item| format!("old{item}")));
+    pair.run(0, 30, &format!("sadd k {}", items.join(" ")));
+    pair.run(0, 90, "pexpire k 900");
+    pair.0.deliver(0, 1, 2);
+    pair.run(1, 250, "sadd k 8");
+    assert_eq!(sum(&pair.merged(300, "smembers k")), 12);
+    assert_eq!(discarded(&mut pair).concat().matches("old").count(), 5000);
+}
+
+#[test]
+fn items_that_no_region_can_have_renewed_get_no_row() {
+    for (key, write, _) in TYPES {
+        let mut pair = recreated(key, write);
+        pair.0.settle();
+        pair.run(0, 250, &format!("del {key}"));
+        assert!(discarded(&mut pair).is_empty(), "{write}");
+    }
+}
+
+#[test]
+fn a_listing_of_names_looks_beyond_outlived_items() {
+    let mut pair = recreated("k", "sadd k #");
+    pair.run(0, 30, "sadd k 9");
+    pair.0.settle();
+    let region = pair.0.seats[0].region();
+    let lens = region.catalog().lens(&name("db")).unwrap();
+    for reverse in [false, true] {
+        let bounds = query::PageBounds {
+            limit: 10,
+            bytes_max: usize::MAX,
+            now_ms: at(300).millis(),
+            names_only: true,
+            reverse,
+            ..query::PageBounds::default()
+        };
+        let (page, _) = kinds::page(&**region.engine(), &lens, &bounds).unwrap();
+        assert_eq!(page.len(), 1);
+        assert!(types::is_present(&lens, &page[0].1));
+    }
 }

@@ -224,7 +224,35 @@ fn may_have_expired(key: &KeyHistory<'_>, write: &Operation, read: &Operation) -
         });
         let renewed_ms = renewals.fold(write.began_ms, |latest, one| latest.max(one.began_ms));
         renewed_ms + ttl_ms <= observer.ended_ms().min(read.ended_ms()) + SKEW_MS
-    })
+    }) || may_expire_with_replacement(key, write, read, ttl_ms)
+}
+
+/// An update of a Document expires with a concurrent replacement that had expired before the update.
+fn may_expire_with_replacement(
+    key: &KeyHistory<'_>,
+    write: &Operation,
+    read: &Operation,
+    ttl_ms: u64,
+) -> bool {
+    let writes = || {
+        key.all()
+            .filter(|one| may_renew(one) && !one.is_ordered && key.may_precede(one, read))
+    };
+    let is_late = |update: &Operation, replacement: &Operation| {
+        !std::ptr::eq(update, replacement)
+            && replacement.began_ms + ttl_ms <= update.ended_ms() + SKEW_MS
+            && are_concurrent(key, update, replacement)
+            && key.all().any(|original| {
+                original.written().is_some()
+                    && [update, replacement]
+                        .into_iter()
+                        .all(|one| !std::ptr::eq(one, original) && key.may_precede(original, one))
+            })
+    };
+    key.collection.kind == Kind::Document
+        && writes()
+            .filter(|update| std::ptr::eq(*update, write) || key.may_precede(write, update))
+            .any(|update| writes().any(|replacement| is_late(update, replacement)))
 }
 
 /// The latest expiry wins among concurrent writes, and a later write renews a key that has not expired.

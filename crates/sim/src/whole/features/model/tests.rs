@@ -202,6 +202,17 @@ fn a_later_lifetime_does_not_renew_an_expired_one() {
 }
 
 #[test]
+fn only_an_update_of_a_replaced_document_expires_early() {
+    for (first, expected) in [(Write(1), "ok"), (read(&[]), "no-loss")] {
+        let actions = [first, Write(2), read(&[2]), Write(3), read(&[])];
+        assert_eq!(
+            verdict(Kind::Document, Some(1500), &history(&actions, Some((1, 3)))),
+            expected
+        );
+    }
+}
+
+#[test]
 fn a_delete_may_have_no_effect_only_on_an_expired_key() {
     let mut history = history(&[Write(1), Write(2), Delete, read(&[1, 2])], Some((1, 2)));
     assert_eq!(verdict(Kind::Set, Some(2000), &history), "no-resurrection");

@@ -1,0 +1,94 @@
+//! Protects expired data that another region may have renewed: a write spares it, or its removal adds a ledger row.
+
+use std::collections::BTreeSet;
+
+use atoll_core::intent::Intent;
+use atoll_core::lifetime::{Discarded, Outlived};
+use atoll_core::state::{ReadState as _, SlotName};
+use atoll_core::{Dot, Level, Timestamp, returning};
+
+use super::Work;
+use crate::error::StoreError;
+
+/// Of the discarded values in one entry. Further rows have no value.
+pub(super) const DISCARDED_BYTES_MAX: usize = 4 << 20;
+/// How far the clock of a region that renews a key may be behind.
+const SKEW_MS: u64 = 10_000;
+
+impl Work<'_> {
+    /// Whether a write leaves outlived data for a renewal that may still arrive. `spared` has the keys that were already read.
+    pub(super) fn spares(
+        &self,
+        intent: &Intent,
+        part: &Outlived,
+        spared: &mut BTreeSet<SlotName>,
+    ) -> Result<bool, StoreError> {
+        let root = SlotName::root(&intent.collection, &intent.key);
+        // Escrow shares would count the hidden stock.
+        let spares = self.drafts_as.is_none()
+            && !self.catalog.has_minimum(&intent.collection)
+            && part.is_spared_by(intent, &self.tx.slot(&root)?)
+            && self.may_lack_writes_before(part.expires.at.saturating_add(SKEW_MS))?
+            && (spared.contains(&root) || part.can_stay(&self.tx, &root, self.me())?);
+        spared.extend(spares.then_some(root));
+        Ok(spares)
+    }
+
+    /// What the ledger must record when one `part` of a key, or the whole key, is removed. `early` is the outlived data that a
+    /// write removes ahead of garbage collection.
+    pub(super) fn discarded(
+        &self,
+        root: &SlotName,
+        part: Option<&Outlived>,
+        early: Option<&Outlived>,
+        room_bytes: &mut usize,
+    ) -> Result<Option<Box<Discarded>>, StoreError> {
+        let lens = self.catalog.lens(&root.collection);
+        let Some(lens) = lens.filter(|lens| lens.level >= Level::LIFETIMES) else {
+            return Ok(None);
+        };
+        let discarded = if lens.spec.data_type.purges_expired() {
+            Discarded::late_updates(&self.tx, &lens, root, part)?
+        } else if let Some(early) = early
+            && self.may_lack_renewal(early.expires.at)?
+        {
+            Discarded::outlived(&self.tx, &lens, root, early)?
+        } else {
+            None
+        };
+        Ok(discarded.map(|Discarded { version, value }| {
+            let value = value.filter(|value| value.data.len() <= *room_bytes);
+            *room_bytes -= value.as_ref().map_or(0, |value| value.data.len());
+            Box::new(Discarded { version, value })
+        }))
+    }
+
+    /// A region can renew a key only until its own clock reaches the expiry time, and its entries arrive in order.
+    fn may_lack_renewal(&self, expires_ms: u64) -> Result<bool, StoreError> {
+        let mut is_behind = self.awaits_anybody();
+        for member in self.catalog.regions.present() {
+            let last = Dot::new(member.replica, self.next.vector.get(member.replica));
+            is_behind |= member.replica != self.me() && self.written_ms(last)? < expires_ms;
+        }
+        Ok(is_behind && self.may_lack_writes_before(expires_ms.saturating_add(SKEW_MS))?)
+    }
+
+    /// Every write that is still to arrive was made after this region's last stable entry, unless a region rejoins.
+    fn may_lack_writes_before(&self, ms: u64) -> Result<bool, StoreError> {
+        let last = Dot::new(self.me(), self.next.stable.get(self.me()));
+        Ok(self.awaits_anybody() || self.written_ms(last)? < ms)
+    }
+
+    /// A time that the origin's clock had reached when it wrote an entry.
+    fn written_ms(&self, dot: Dot) -> Result<u64, StoreError> {
+        let truncated = Timestamp(self.retained.gone_times.get(dot.replica));
+        if self.retained.gone.covers(dot) {
+            return Ok(truncated.millis());
+        }
+        // Whether a carrier is found under its own dot depends on grouping.
+        let logged = self.tx.with_entry(dot, |entry| {
+            entry.returns.is_none().then(|| returning::written(entry))
+        })?;
+        Ok(logged.flatten().unwrap_or(truncated).millis())
+    }
+}
