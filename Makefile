@@ -144,6 +144,7 @@ verify: setup ## check formatting, lints, docs, dependencies, licences and gener
 	[ "$$(uname)" != Linux ] || e2e/cluster/build.sh --prebuilt helm
 	python3 scripts/charts.py
 	python3 scripts/argocd.py
+	scripts/typescript.sh
 	python3 scripts/links.py
 	python3 scripts/terms.py
 	python3 scripts/non_exhaustive.py
@@ -159,10 +160,11 @@ verify: setup ## check formatting, lints, docs, dependencies, licences and gener
 docs: ## build the manual as a website
 	@scripts/docs.sh "$(CARGO_TARGET_DIR)/site"
 
-fix: setup ## format, apply lint fixes, and regenerate dashboards and chart files
+fix: setup ## format, apply lint fixes, and regenerate dashboards, chart files and the TypeScript SDK
 	cargo fmt --all
 	cargo fmt --manifest-path bench/Cargo.toml
 	cargo clippy --locked --workspace --all-targets --fix --allow-dirty --allow-staged
+	scripts/typescript.sh --write
 	python3 scripts/watching.py --write
 	python3 scripts/charts.py --write
 

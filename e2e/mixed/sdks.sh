@@ -12,7 +12,7 @@ if [ ! -e "$sdks/.complete" ]; then
     python3 -m venv --clear "$sdks/venv"
     "$sdks/venv/bin/pip" install --quiet --disable-pip-version-check --cache-dir "$cache/pip" \
         --constraint tests/sdk/requirements.txt "$sdks/clients/python"
-    (cd "$sdks/clients/typescript" && npm ci --ignore-scripts --cache "$cache/npm" --loglevel error && npm run --silent prepare)
+    (cd "$sdks/clients/typescript" && npm ci --ignore-scripts --cache "$cache/npm" --loglevel error && npm run --silent --if-present prepare)
     touch "$sdks/.complete"
 fi >&2
 echo "$sdks"

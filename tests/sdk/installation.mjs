@@ -21,7 +21,7 @@ const shell = (script, cwd) => promisify(execFile)("sh", ["-ec", script], { cwd,
 
 await shell(`npm install --prefix . pnpm@10
   git init --quiet checkout && cd checkout
-  tar -c -C "$SOURCE" --exclude node_modules --exclude dist --exclude __pycache__ clients | tar -x
+  tar -c -C "$SOURCE" --exclude node_modules --exclude __pycache__ clients | tar -x
   git add . && git -c user.name=test -c user.email=test@example.com commit --quiet --message SDKs`, directory);
 
 const blocks = [...readPage("clients.md").matchAll(/^```sh\n(.*?)^```/gms)].map(([, block]) => block.trim());

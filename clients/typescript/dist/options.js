@@ -1,0 +1,12 @@
+export const CALL = ["timeoutMs", "signal", "traceparent"];
+export const READ = [...CALL, "consistency"];
+export const GET = [...READ, "deleted", "siblings"];
+export const TEXT = [...READ, "text", "map", "array", "xml", "at", "versions"];
+export const FIND = [...READ, "from", "to", "start", "reverse", "filter"];
+export const LIST = [...FIND, "prefix", "end", "deleted", "field", "equals"];
+export const PAGING = ["page", "limit"];
+export const BULK = [...CALL, "writeConcern"];
+export const UPDATE = [...BULK, "consistency", "expiresAfter"];
+export const WRITE = [...BULK, "ifMatch", "ifNoneMatch", "context", "expiresAfter", "idempotencyKey"];
+export const CHANGES = [...READ, "since", "collection", "prefix", "values", "writes", "follow", "limit"];
+export const SUBSCRIBE = [...READ, "since", "prefix", "writes", "follow"];
