@@ -151,9 +151,6 @@ def bill_of_materials() -> dict[str, object]:
          "licenses": [{"expression": licence.replace("/", " OR ")}] if licence else []}
         for name, version, licence in sorted(set(re.findall(r"^(\S+) v([^ |]+)[^|\n]*\|(.*?)(?: \(\*\))?$", listed, re.MULTILINE)))
     ]
-    embedded = Path(__file__).resolve().parent.parent / "crates/console/page/jsdiff.js"
-    jsdiff = re.findall(r"jsdiff ([\d.]+):", embedded.read_text(encoding="utf-8"))[0]
-    components.append({"type": "library", "name": "diff", "version": jsdiff, "purl": f"pkg:npm/diff@{jsdiff}", "licenses": [{"expression": "BSD-3-Clause"}]})
     program = {"type": "application", "name": "atoll", "version": VERSION}
     return {"bomFormat": "CycloneDX", "specVersion": "1.5", "version": 1, "metadata": {"component": program}, "components": components}
 

@@ -121,6 +121,7 @@ def commands(shrink: int) -> Workloads:
     yield "redis:lists up to 790 MB", lambda node: all(push(node) for _ in pushes)
     yield "inspectCollections", web("GET", "/v1/inspect/collections")
     yield "inspectKeys", web("POST", "/v1/inspect/keys", {"keys": [{"collection": "mixed", "key": "list"}] * 1000})
+    yield "diffTexts", web("POST", "/v1/inspect/diff", {"before": "a b\n" * (400_000 // shrink), "after": "b c\n" * (400_000 // shrink)})
     yield "listElements", web("GET", "/v1/inspect/elements?collection=mixed&key=list&limit=10000")
     element = {"collection": "mixed", "key": "edited", "type": "string", "tag": "0", "value": "v" * (1_000_000 // shrink)}
     yield "changeElement", web("POST", "/v1/inspect/elements", element, also=[412])

@@ -137,6 +137,45 @@ async fn resolve_on_server(
     let tag = detail
         .replace_tag
         .ok_or_else(|| Failure::new(format!("conflict {id} has no versions to choose from")))?;
+    settle_one(client, &conflict, tag, asked).await
+}
+
+/// Resolves a constraint violation or revision conflict on the server, which keeps a record. `kept` is the index of a version.
+/// `None` from a server before 0.4.0.
+async fn settle_with_record(
+    client: &Client,
+    conflict: &Conflict,
+    kept: Option<usize>,
+    value: Option<&RawJson>,
+) -> Result<Option<BatchAnswer>, Failure> {
+    let Some(detail) = inspect(client, &conflict.id).await? else {
+        return Ok(None);
+    };
+    let is_unchanged = detail.question.conflict.versions == conflict.versions;
+    let tag = detail
+        .question
+        .tag
+        .filter(|_| is_unchanged)
+        .ok_or_else(|| changed(&conflict.id))?;
+    let mut asked = SettleRequest::default();
+    asked.take = kept.and_then(|at| detail.actions.get(at)?.take.clone());
+    (asked.value, asked.validate) = (value.cloned(), true);
+    asked.delete = kept.is_none() && value.is_none();
+    settle_one(client, conflict, tag, asked).await.map(Some)
+}
+
+fn changed(id: &str) -> Failure {
+    Failure::new(format!("conflict {id} changed while it was being resolved"))
+        .help("review the conflict with `atoll conflicts show`, then retry")
+}
+
+async fn settle_one(
+    client: &Client,
+    conflict: &Conflict,
+    tag: String,
+    mut asked: SettleRequest,
+) -> Result<BatchAnswer, Failure> {
+    let id = &conflict.id;
     asked.collection.clone_from(&conflict.collection);
     asked.places = Some(vec![Place {
         id: id.clone(),
@@ -213,6 +252,11 @@ pub(crate) async fn keep(client: &Client, id: &str, kept: &str) -> Result<BatchA
         ))
         .help(format!("choose one of these keys: {}", keys.join(", "))));
     }
+    // The server resolves only a violation whose keys are all listed.
+    let index = keys
+        .iter()
+        .position(|key| *key == kept)
+        .filter(|_| conflict.keys == Some(keys.len()));
     let mut operations = Vec::new();
     for key in keys.into_iter().filter(|key| *key != kept) {
         // A patch would make a new document in the place of a soft-deleted one.
@@ -231,11 +275,13 @@ pub(crate) async fn keep(client: &Client, id: &str, kept: &str) -> Result<BatchA
         operation.if_match = Some(etag);
         operations.push(operation);
     }
+    if index.is_some()
+        && let Some(answer) = Box::pin(settle_with_record(client, &conflict, index, None)).await?
+    {
+        return Ok(answer);
+    }
     if client.conflict(id).await? != conflict {
-        return Err(
-            Failure::new(format!("conflict {id} changed while it was being resolved"))
-                .help("review the conflict with `atoll conflicts show`, then retry"),
-        );
+        return Err(changed(id));
     }
     // One by one: the keys may have different homes.
     let mut last = None;

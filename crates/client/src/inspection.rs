@@ -3,7 +3,7 @@
 use atoll_api::http::{
     CollectionTable, ConflictDetail, ConflictSearch, ElementChange, ElementPage, KeyCopies,
     KeySummaries, LedgerQuery, NodeSummaries, Partitions, PendingRemovals, ReadRequest, Receipt,
-    ResolutionPreview, media_type,
+    ResolutionPreview, TextDiff, TextPair, media_type,
 };
 use http::Method;
 use serde::de::DeserializeOwned;
@@ -88,6 +88,16 @@ impl Client {
     pub async fn inspect_keys(&self, keys: &ReadRequest) -> Result<KeySummaries, ClientError> {
         let request = Request::new(Method::POST, self.address(&["v1", "inspect", "keys"])?);
         self.exchange_json(request.body(media_type::JSON, to_json(keys)).safe())
+            .await
+    }
+
+    /// Compares two texts by word.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn diff_texts(&self, texts: &TextPair) -> Result<TextDiff, ClientError> {
+        let request = Request::new(Method::POST, self.address(&["v1", "inspect", "diff"])?);
+        self.exchange_json(request.body(media_type::JSON, to_json(texts)).safe())
             .await
     }
 

@@ -9,6 +9,8 @@ import { collections, prefixes, session } from "./session.js";
 const PAGE = 50;
 /** Keeps URLs short enough for proxies. */
 const IDS_MAX = 100;
+/** Their resolutions cannot be overridden. */
+const FINAL_KINDS = ["drop", "unique", "reference", "revisions"];
 
 /**
  * @typedef {object} Listener
@@ -47,7 +49,7 @@ export function conflictList(filter, { onOpen, onRows, onSelect, onBulk }) {
       event.preventDefault();
       onOpen(id);
     };
-    const disabled = kind === "drop" || !isWritable(collection);
+    const disabled = Boolean(resolved && FINAL_KINDS.includes(kind)) || !isWritable(collection);
     bulkButton.hidden &&= disabled;
     const title = element("span", {}, placeName(row), " ", !filter.state && !resolved && badge("warn", "Open"));
     const link = element("a", { href: at("Conflicts", { id }), "data-id": id, onclick }, title, element("small", {}, `${collection} · ${kind}`), element("small", {}, moment(row.detected)));

@@ -1,8 +1,8 @@
 // Displays the values of a conflict, and how they differ.
+import { ask } from "./api.js";
 import { element } from "./element.js";
 import { changes, isObject, pretty } from "./json.js";
-import { SHOWN_MAX, button, counted, muted, name, value } from "./parts.js";
-import { diffText } from "./text-diff.js";
+import { SHOWN_MAX, button, counted, later, muted, name, value } from "./parts.js";
 
 const SHORT_CHARS = 60;
 const UNFOLDED_CHARS = 600;
@@ -73,14 +73,17 @@ const marked = (/** @type {Child} */ text, /** @type {boolean} */ isBase) => ele
 
 /** @param {string} before @param {string} after @param {boolean} isBase */
 function showText(before, after, isBase) {
-  if (before === after) return element("pre", {}, folded(after, UNFOLDED_CHARS, 0, "more"));
+  const plain = () => element("pre", {}, folded(after, UNFOLDED_CHARS, 0, "more"));
+  if (before === after) return plain();
   // A change of line breaks alone would be invisible.
   const change = (/** @type {string} */ text) => folded(text.trim() ? text : text.replaceAll("\r", "␍").replaceAll("\n", "↵\n"), UNFOLDED_CHARS, CONTEXT_CHARS, "changed");
-  const passages = diffText(before, after).map((one, index, all) => {
-    if (one.isChanged) return [isBase && one.before && removed(change(one.before)), one.after && marked(change(one.after), isBase)];
-    return folded(one.after, index === 0 ? 0 : CONTEXT_CHARS, index === all.length - 1 ? 0 : CONTEXT_CHARS, "unchanged");
-  });
-  return element("pre", {}, passages);
+  const compared = (/** @type {{passages: {before: string, after: string}[]}} */ { passages }) =>
+    element("pre", {}, passages.map((one, index) => {
+      if (one.before !== one.after) return [isBase && one.before && removed(change(one.before)), one.after && marked(change(one.after), isBase)];
+      return folded(one.after, index === 0 ? 0 : CONTEXT_CHARS, index === passages.length - 1 ? 0 : CONTEXT_CHARS, "unchanged");
+    }));
+  const body = { before: before.toWellFormed(), after: after.toWellFormed() };
+  return later(() => ask("POST", "inspect/diff", { body, isQuiet: true }).then(compared, () => [plain(), muted("Changes are not marked, because the node could not compare the texts.")]));
 }
 
 /** Replaces the middle of a text with a button. @param {string} text @param {number} headChars @param {number} tailChars @param {string} adjective @returns {Child} */

@@ -58,12 +58,12 @@ export function question(id, onChange, nextButton) {
 }
 
 const notFound = () =>
-  card("Conflict not found", muted("You may lack permission to read this conflict, or it has not reached this region, or its ledger row has expired. Constraint and revision conflicts leave the ledger once they are resolved."));
+  card("Conflict not found", muted("You may lack permission to read this conflict, or it has not reached this region, or its ledger row has expired. Constraint and revision conflicts leave the ledger when an application’s own write resolves them."));
 
 const dataLink = (/** @type {string} */ collection, /** @type {string} */ key) => element("a", { href: at("Data", { collection, key }) }, "View the key");
 const panel = (/** @type {Child} */ title, /** @type {Child[]} */ ...children) => element("div.conflict-panel", {}, element("h3", {}, title), children);
 
-/** The result of a resolution that removed its ledger row. @param {Conflict} conflict @param {Decision} decision */
+/** The result of a resolution that left no record, as below feature level 10. @param {Conflict} conflict @param {Decision} decision */
 function unrecorded(conflict, { reply, version }) {
   const result = version ?? (reply.delete ? { deleted: true } : reply);
   const link = conflict.kind !== "reference" && dataLink(conflict.collection, version?.key ?? conflict.key);
@@ -87,19 +87,22 @@ function summary(detail, decide) {
     title,
     facts,
     conflict.failure && element("p.failure", {}, "The merge function failed: ", name(conflict.failure)),
-    resolution ? showResolution(resolution, conflict.policy, type) : !conflict.resolved && element("p", {}, QUESTIONS[kind] ?? "Multiple versions found. Which is correct?"),
+    resolution ? showResolution(resolution, conflict, type) : !conflict.resolved && element("p", {}, QUESTIONS[kind] ?? "Multiple versions found. Which is correct?"),
     current && !displayed.some((one) => isSame(one, current)) && panel("Current value", tag ? type === "Mixed" && !current.deleted && muted("Includes increments.") : muted("The value was changed after the conflict."), showValue(current, type)),
     type === "Document" && !conflict.field && muted("Each version shows only the fields that were written."),
     element("div.conflict-versions", {}, showVersions(detail, base, decide)),
-    keys !== undefined && keys > versions.length && muted(`Showing ${versions.length} of ${counted(keys, "key")}. An action changes only the keys shown.`),
+    keys !== undefined && keys > versions.length && muted(`Showing ${versions.length} of ${counted(keys, "key")}.`, tag && " An action changes only the keys shown."),
     base && element("details", {}, element("summary", {}, "Base: the value before the concurrent writes"), showValue(base, type)),
   );
 }
 
-/** @param {ConflictResolution} resolution @param {string} policy @param {string | undefined} type */
-function showResolution({ by, time, region, user, result }, policy, type) {
+/** @param {ConflictResolution} resolution @param {Conflict} conflict @param {string | undefined} type */
+function showResolution({ by, time, region, user, result }, { policy, keys, outcome, versions }, type) {
   const author = by === "policy" ? `the policy ${policy}` : by === "function" ? "the merge function" : user ? name(user) : "a write";
-  return panel("Result", muted("Resolved by ", author, region && ` in ${region}`, " on ", moment(time)), result ? showValue(result, type) : muted("The ledger does not have the result."));
+  const kept = versions.find(({ wins }) => wins)?.key;
+  const repair = { deleted: "The field was removed from these keys.", "target-created": "The missing Document was created." }[outcome] ?? ["Only ", kept ? name(kept) : "another key", " kept the value."];
+  const shown = keys !== undefined ? element("p", {}, repair) : result ? showValue(result, type) : muted("The ledger does not have the result.");
+  return panel("Result", muted("Resolved by ", author, region && ` in ${region}`, " on ", moment(time)), shown);
 }
 
 /** @param {ConflictDetail} detail @param {Value | undefined} base @param {Decide} decide */
@@ -113,7 +116,7 @@ function showVersions({ question: { conflict, tag }, actions, current }, base, d
     const isAmbiguous = versions.some((one) => one !== version && one.region === region);
     const label = key === undefined ? `${tag ? "Keep" : "Restore"} ${isAmbiguous ? `version ${index + 1}` : "the version"} from ${region}` : `Keep the value in ${key}`;
     // A row's winner can lose to a third version.
-    const isCurrent = tag && (current && versions.length > 2 ? conflict.resolved && isSame(version, current) : version.wins);
+    const isCurrent = (tag || !current) && (current && versions.length > 2 ? conflict.resolved && isSame(version, current) : version.wins);
     return panel(
       [key !== undefined && [name(key), " in "], region, " ", isCurrent && badge("good", "Winner")],
       muted(moment(time), key !== undefined && [" · ", dataLink(collection, key)]),

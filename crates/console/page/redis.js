@@ -14,7 +14,7 @@ const PAGE = 25;
 const HEADS = { hash: ["Field", "Value"], set: ["Member"], zset: ["Member", "Score"], list: ["Index", "Value"], stream: ["ID", "Entry"] };
 
 /** `offset` is valid only while the key has this `tag`. @typedef {{start: string, offset: number, tag: string}} Cursor */
-/** @typedef {(change: {name?: string, value?: string, delete?: true}) => Promise<void>} Assign */
+/** @typedef {(change: {name?: string, value?: string, delete?: true, tag?: string}) => Promise<void>} Assign */
 
 export const describeRedis = (/** @type {RedisKey} */ { type, length }) => `Redis ${type}${type === "string" ? "" : ` with ${counted(length, "element")}`}`;
 
@@ -46,12 +46,15 @@ async function page(collection, key, cursor, onChange) {
     if (isList) resetPager();
     onChange();
   };
+  // An append overwrites nothing, so it need not fail because the key has changed.
+  const append = async (/** @type {string} */ value) => assign({ name: "*", value, tag: (await summaries({ name: collection, type: "Mixed" }, [key]))[0]?.redis?.tag });
   const permitted = mayWrite(collection, key) && !hasShifted ? assign : undefined;
   if (redis.type === "string") return { content: elements.map((one) => valueEditor("Value", one, permitted)) };
   const named = isList ? elements.map((one, index) => ({ ...one, name: hasShifted ? "?" : String(offset + index) })) : elements;
   const content = [
     hasShifted && muted("The list has changed, so these indexes are unknown. To edit, start again from the first page."),
     permitted && ["hash", "set", "zset"].includes(redis.type) && addForm(redis.type, permitted),
+    mayWrite(collection, key) && (isList || redis.type === "stream") && appendForm(isList, append),
     named.length > 0 ? elementTable(key, redis.type, named, permitted) : muted("No elements on this page."),
   ];
   return { content, next: next ? { start: next, offset: offset + elements.length, tag } : undefined };
@@ -92,4 +95,10 @@ function addForm(type, assign) {
     if (!valueHead || (await confirmAction(["Set ", excerpt(member.value), "?"], `Set ${nameHead}`, warning))) await assign({ name: member.value, value: value.value });
   };
   return element("div.inline", {}, form("Add", add, labelled(`New ${nameHead}`, member), valueHead && labelled(`New ${valueHead}`, value)));
+}
+
+/** @param {boolean} isList @param {(value: string) => Promise<void>} append */
+function appendForm(isList, append) {
+  const value = input(isList ? {} : { required: true, placeholder: '["field", "value"]' });
+  return element("div.inline", {}, form("Append", () => append(value.value), labelled(isList ? "New last element" : "New entry, as a JSON array", value)));
 }

@@ -54,8 +54,8 @@ interface RedisElement { name?: string; value?: string; truncated: boolean }
 interface ElementPage { redis: RedisKey; elements: RedisElement[]; next?: string }
 interface KeySummary { key: string; conflict?: string; redis?: RedisKey }
 interface KeyCopy { region: string; item?: Item; summary?: KeySummary; failure?: Unavailable }
-/** Applies a batch operation to a key. Asks first if there are conflicts at `paths`, the JSON Pointers that it overwrites. */
-type Write = (change: object, paths?: string[]) => Promise<void>;
+/** Applies a batch operation to a key. Asks first if there are conflicts at `paths`, the JSON Pointers that it overwrites. `nulls` are merged in by the same write. */
+type Write = (change: object, paths?: string[], nulls?: Json) => Promise<void>;
 
 interface RegionNode { name: string; role: string; commandsBehind?: number; silentSeconds?: number }
 interface NodeSummary { name: string; version: string; uptimeSeconds?: number; disk?: Status["disk"]; memory?: { budgetBytes: number; residentBytes?: number; limitBytes?: number } }

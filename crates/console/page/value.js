@@ -41,8 +41,8 @@ function whole(item, write, type) {
   if (type === "Mixed") area.placeholder = '{"string": "a"}, {"hash": {"a": "b"}}, {"list": ["a"]}, {"set": ["a"]} or {"zset": {"a": "1.5"}}';
   const save = () => {
     const edited = typed(area.value);
-    const { change, paths } = type === "Document" ? documentWrite(item.value, edited) : { change: { put: edited }, paths: [""] };
-    return paths.length > 0 ? write(change, paths) : notify("Nothing to save: no field has changed.");
+    const { change, paths, nulls } = type === "Document" ? documentWrite(item, edited) : { change: { put: edited }, paths: [""] };
+    return paths.length > 0 ? write(change, paths, nulls) : notify("Nothing to save: no field has changed.");
   };
   return form("Save", save, labelled("Value, as JSON", area));
 }

@@ -17,14 +17,14 @@ export async function send(path, body) {
 
 /** @param {Collection} collection @param {Item} item as it was read @param {() => void} onChange @returns {Write} */
 export function writer(collection, item, onChange) {
-  return async (change, paths = []) => {
+  return async (change, paths = [], nulls = undefined) => {
     const discarded = versionsAt(item, paths);
-    const reason = collection.type === "Document" && "put" in change && "This edit replaces the whole Document, because a patch cannot express it (for example, a new null).";
-    if (discarded.length > 0 && !(await confirmAction("Resolve conflicts by saving?", "Save and resolve", reason, "Your value replaces these conflicting versions in all regions:", versionTable(discarded)))) return;
+    if (discarded.length > 0 && !(await confirmAction("Resolve conflicts by saving?", "Save and resolve", "Your value replaces these conflicting versions in all regions:", versionTable(discarded)))) return;
     // Operations on Counters and Sets commute, so they need no condition.
-    const commutes = "ops" in change && collection.type !== "Map";
+    const commutes = "ops" in change && ["Counter", "Set"].includes(collection.type);
     const condition = commutes ? {} : { ...(item.found ? { ifMatch: item.etag } : { ifNoneMatch: "*" }), ...keptExpiry(collection, item, change) };
-    await send("batch", { operations: [{ collection: collection.name, key: item.key, ...condition, ...change }] });
+    const parts = [{ ...condition, ...change }, ...(nulls ? [{ ops: { merge: nulls }, ...keptExpiry(collection, item, change) }] : [])];
+    await send("batch", { operations: parts.map((part) => ({ collection: collection.name, key: item.key, ...part })) });
     notify("delete" in change ? "Deleted." : "Saved.");
     onChange();
   };

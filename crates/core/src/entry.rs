@@ -20,6 +20,7 @@ use crate::lifetime::{Discarded, Lifetime};
 use crate::member::MemberChange;
 use crate::path::Path;
 use crate::provenance::{Births, Keeps, Lineage};
+use crate::resolver::Resolver;
 use crate::retries::Retraction;
 use crate::returning::Returned;
 use crate::state::{ConflictId, SlotName};
@@ -67,8 +68,8 @@ pub struct Entry {
     pub agrees: Option<Box<Statement>>,
     /// Collections in which its origin may have served wrong values until now; from level 10 on.
     pub repairs: Vec<CollectionName>,
-    /// Set if it resolves a conflict on request: the user's name, which is empty if unknown; from level 10 on.
-    pub resolver: Option<Box<str>>,
+    /// Set if it resolves a conflict on request; from level 10 on.
+    pub resolver: Option<Box<Resolver>>,
 }
 
 /// A version that a narrowed context passed over. Another region needs its value for the ledger, and may have replaced it

@@ -54,6 +54,7 @@ pub mod permission;
 pub mod piece;
 pub mod provenance;
 mod rejection;
+pub mod resolver;
 pub mod retries;
 pub mod returning;
 pub mod revisions;

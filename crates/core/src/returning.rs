@@ -67,6 +67,9 @@ pub fn carry<S: ReadState>(
     entry.idempotency = old.idempotency;
     entry.generated = old.generated;
     entry.drops = old.drops;
+    if entry.level >= Level::RESOLVERS {
+        entry.resolver = old.resolver;
+    }
     if entry.level >= Level::RETRIES
         && let Some(dropping) = entry.drops.as_deref_mut()
     {

@@ -421,9 +421,9 @@ pub mod pb {
         /// The collections that its origin has repaired.
         #[prost(string, repeated, tag = "30")]
         pub repairs: Vec<String>,
-        /// The user who resolves a conflict with it.
-        #[prost(string, optional, tag = "24")]
-        pub resolver: Option<String>,
+        /// Set if it resolves a conflict on request.
+        #[prost(message, optional, boxed, tag = "24")]
+        pub resolver: Option<Box<crate::resolver::Resolver>>,
     }
 
     /// The request that an entry was made of.
@@ -567,7 +567,7 @@ fn without_operations(entry: &Entry) -> pb::Entry {
         drops: drops.as_deref().map(|drops| Box::new(drops.into())),
         agrees: agrees.as_deref().map(|agrees| Box::new(agrees.into())),
         repairs: repairs.iter().map(ToString::to_string).collect(),
-        resolver: resolver.as_deref().map(str::to_owned),
+        resolver: resolver.clone(),
     }
 }
 
@@ -702,7 +702,7 @@ impl TryFrom<pb::Entry> for Entry {
             drops: drops
                 .map(|drops| (*drops).try_into().map(Box::new))
                 .transpose()?,
-            resolver: resolver.map(String::into_boxed_str),
+            resolver,
             agrees: agrees
                 .map(|agrees| (*agrees).try_into().map(Box::new))
                 .transpose()?,

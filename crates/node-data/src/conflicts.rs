@@ -19,11 +19,11 @@ use atoll_store::query::{self, Conflict, Slots};
 use atoll_store::revisions::Span;
 use atoll_store::revisions::conflicts::{self as branches, Branches};
 use atoll_store::violations::{self, Violation};
-use atoll_store::{Catalog, StoreError};
+use atoll_store::{Catalog, StoreError, resolved};
 
 use super::functions::Merged;
 use super::read::slots_of;
-use super::{Data, DataError, lens};
+use super::{Data, DataError, Resolved, lens};
 
 /// The kinds of rows.
 pub const KINDS: [&str; 7] = [
@@ -47,6 +47,8 @@ pub struct ConflictFilter {
     pub collection: Option<CollectionName>,
     pub kind: Option<String>,
     pub is_open: Option<bool>,
+    /// Whether to include [`Row::Resolved`].
+    pub has_records: bool,
     /// Of [positions](position).
     pub span: Span,
     pub key: Option<Key>,
@@ -73,6 +75,7 @@ pub enum Row {
     Broken(Violation),
     Branches(Branches),
     Dropped(CollectionName, Dropped),
+    Resolved(Box<Resolved>),
 }
 
 fn drops(catalog: &Catalog) -> impl Iterator<Item = Row> {
@@ -101,12 +104,13 @@ pub struct Versions {
 struct Contests(HashMap<(CollectionName, Key), HashMap<Path, Contest>>);
 
 impl Row {
-    fn place(&self) -> (Timestamp, ConflictId) {
+    pub(crate) fn place(&self) -> (Timestamp, ConflictId) {
         match self {
             Row::Versions(row) => (row.conflict.detected, row.conflict.id),
             Row::Broken(row) => (row.detected, row.id),
             Row::Branches(row) => (row.detected, row.id),
             Row::Dropped(_, row) => (row.time, row.row_id()),
+            Row::Resolved(row) => row.place,
         }
     }
 
@@ -122,6 +126,9 @@ impl Row {
             Row::Versions(row) => reads(&row.conflict.row.at.collection, &row.conflict.row.at.key),
             Row::Branches(row) => reads(&row.collection, &row.key),
             Row::Dropped(collection, _) => rights.concern(collection.as_str()),
+            Row::Resolved(row) => {
+                row.narrow(|collection, key| rights.allows(Verb::Read, collection, key))
+            }
             Row::Broken(row) => {
                 row.holders.retain(|(key, _)| reads(&row.collection, key));
                 !row.holders.is_empty()
@@ -144,6 +151,7 @@ impl Row {
                     .sum()
             }
             Row::Dropped(..) => 0,
+            Row::Resolved(row) => row.bytes,
             Row::Branches(row) => row
                 .leaves
                 .iter()
@@ -223,17 +231,25 @@ impl ConflictFilter {
             Row::Broken(row) => (&row.collection, row.constraint.name(), true),
             Row::Branches(row) => (&row.collection, branches::KIND, true),
             Row::Dropped(collection, _) => (collection, DROP, false),
+            Row::Resolved(row) => (&row.collection, row.conflict.kind.as_str(), false),
         };
         let is_named = match row {
             Row::Versions(row) => {
                 let at = &row.conflict.row.at;
-                self.names(row.conflict.id, &at.key, &at.path)
+                self.names(row.conflict.id, at.key.as_str(), at.path.as_bytes())
             }
             Row::Broken(row) => row
                 .holders
                 .iter()
-                .any(|(key, _)| self.names(row.id, key, &row.path)),
-            Row::Branches(row) => self.names(row.id, &row.key, &Path::root()),
+                .any(|(key, _)| self.names(row.id, key.as_str(), row.path.as_bytes())),
+            Row::Branches(row) => self.names(row.id, row.key.as_str(), b""),
+            Row::Resolved(row) => {
+                let field = row.conflict.field.as_deref().unwrap_or_default();
+                !row.is_reopened
+                    && row
+                        .keys()
+                        .any(|key| self.names(row.place.1, key, field.as_bytes()))
+            }
             Row::Dropped(..) => self.key.is_none() && self.search.is_none(),
         };
         self.has(kind, is_open) && self.is_in(collection) && is_named
@@ -249,14 +265,24 @@ impl ConflictFilter {
         }
     }
 
-    fn names(&self, id: ConflictId, key: &Key, path: &Path) -> bool {
+    fn names(&self, id: ConflictId, key: &str, field: &[u8]) -> bool {
         let is_found = |text: &str| {
             let is_in = |name: &[u8]| String::from_utf8_lossy(name).to_lowercase().contains(text);
+            // A stored path ends each name with two bytes, but is displayed after the key, with slashes.
+            let displayed = || {
+                format!(
+                    "{key}/{}",
+                    String::from_utf8_lossy(field).replace("\0\u{1}", "/")
+                )
+            };
             is_in(key.as_bytes())
-                || is_in(path.as_bytes())
+                || (text.contains('/') && is_in(displayed().trim_end_matches('/').as_bytes()))
+                || is_in(field)
                 || (text.len() == 32 && id.to_string() == text)
         };
-        self.key.as_ref().is_none_or(|wanted| wanted == key)
+        self.key
+            .as_ref()
+            .is_none_or(|wanted| wanted.as_str() == key)
             && self.search.as_deref().is_none_or(is_found)
     }
 
@@ -293,6 +319,19 @@ impl ConflictFilter {
             let mut offer = self.collector(bounds, &mut rows, &mut ends);
             branches::list(read, &spec.name, self.span.clone(), &mut |row| {
                 offer(Row::Branches(row))
+            })?;
+        }
+        let has_records = self.has_records && self.is_open != Some(true);
+        for name in catalog
+            .collections
+            .keys()
+            .filter(|name| has_records && self.is_in(name))
+        {
+            let mut offer = self.collector(bounds, &mut rows, &mut ends);
+            resolved::list(read, name, self.span.clone(), |record| {
+                let mut row = Resolved::decode(name, record)?;
+                row.is_reopened = derived_row(read, catalog, row.place.1)?.is_some();
+                Ok(offer(Row::Resolved(row)))
             })?;
         }
         for mut row in drops(catalog) {
@@ -371,7 +410,7 @@ impl ConflictFilter {
                 ControlFlow::Continue(
                     self.is_in(collection)
                         && bounds.is_none_or(is_readable)
-                        && self.names(id, key, path),
+                        && self.names(id, key.as_str(), path.as_bytes()),
                 )
             },
             &mut |row, verdict, resolved| {
@@ -445,15 +484,7 @@ impl Data {
                     .row(read, &catalog, conflict, is_replaced)
                     .map(Some)
             }
-            None => {
-                let mut found = catalog
-                    .of_revisions()
-                    .filter_map(|spec| branches::get(read, &spec.name, id).transpose());
-                match found.next() {
-                    Some(row) => Ok(Some(Row::Branches(row?))),
-                    None => Ok(violations::get(read, &catalog, id)?.map(Row::Broken)),
-                }
-            }
+            None => derived_row(read, &catalog, id),
         };
         let (row, vector) = self.read_items(1, read, Ok).await?;
         let mut row = row.and_then(shown);
@@ -461,6 +492,23 @@ impl Data {
             self.ask_function(&self.node().catalog(), row).await?;
         }
         Ok((row, vector))
+    }
+
+    /// The record of a constraint violation or revision conflict that was resolved on request, and is not open again.
+    pub async fn resolved_conflict(&self, id: ConflictId) -> Result<Option<Row>, DataError> {
+        let (catalog, bounds) = (self.node().catalog(), self.bounds()?);
+        let read = move |read: &dyn Read| -> Result<Option<Row>, StoreError> {
+            for name in catalog.collections.keys() {
+                if let Some(record) = resolved::get(read, name, id)?
+                    && derived_row(read, &catalog, id)?.is_none()
+                {
+                    return Ok(Some(Row::Resolved(Resolved::decode(name, record)?)));
+                }
+            }
+            Ok(None)
+        };
+        let (row, _) = self.read_items(1, read, Ok).await?;
+        Ok(row.and_then(|mut row| row.narrow(bounds.as_deref()).then_some(row)))
     }
 
     /// The write that replaced both versions of a row, if any.
@@ -498,6 +546,20 @@ impl Data {
         }
         Ok(())
     }
+}
+
+/// An open revision conflict or constraint violation.
+fn derived_row(
+    read: &dyn Read,
+    catalog: &Catalog,
+    id: ConflictId,
+) -> Result<Option<Row>, StoreError> {
+    for spec in catalog.of_revisions() {
+        if let Some(row) = branches::get(read, &spec.name, id)? {
+            return Ok(Some(Row::Branches(row)));
+        }
+    }
+    Ok(violations::get(read, catalog, id)?.map(Row::Broken))
 }
 
 /// Whether a later write has replaced one of a row's versions, or deleted what they lie in.

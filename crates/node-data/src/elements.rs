@@ -53,7 +53,7 @@ impl Data {
         );
         if calls.is_empty() {
             return Err(Rejection::InvalidValue(
-                "the entries of a stream can only be removed".into(),
+                r#"a stream's entries are immutable; to append one, use the name * and a value such as ["field", "value"]"#.into(),
             )
             .into());
         }

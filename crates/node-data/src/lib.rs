@@ -66,6 +66,7 @@ mod process;
 mod query_plan;
 mod read;
 pub mod requeue;
+mod resolved;
 pub mod restore;
 mod revisions;
 mod rights;
@@ -107,6 +108,7 @@ pub use self::mixed::Trial;
 pub use self::new_conflicts::NewConflicts;
 pub use self::process::Health;
 pub use self::read::{Found, Wanted};
+pub use self::resolved::Resolved;
 pub use self::revisions::Database;
 pub use self::sizes::Size;
 pub use self::texts::Text;
@@ -252,7 +254,7 @@ impl Data {
     }
 
     /// Runs what may read much away from the threads that serve requests, some at once: each holds what it has read.
-    async fn run<T: Send + 'static>(
+    pub async fn run<T: Send + 'static>(
         &self,
         read: impl FnOnce(&Data) -> Result<T, DataError> + Send + 'static,
     ) -> Result<T, DataError> {

@@ -7,7 +7,6 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
 
-use atoll_core::intent::Intent;
 use atoll_store::{Command, Outcome, Request, Written};
 
 use crate::write_error::WriteError;
@@ -79,7 +78,7 @@ impl Proposer {
     }
 
     pub async fn write(&self, request: Request) -> Answer {
-        let bytes = u32::try_from(size(&request)).unwrap_or(u32::MAX);
+        let bytes = u32::try_from(request.size()).unwrap_or(u32::MAX);
         let turn = if bytes >= LARGE_BYTES {
             // A waiting write counts as pending.
             let _place = self.queue.try_reserve().map_err(|error| refusal(&error))?;
@@ -99,10 +98,6 @@ impl Proposer {
             .map_err(|error| refusal(&error))?;
         answered.await.unwrap_or(Err(WriteError::Stopped))
     }
-}
-
-fn size(request: &Request) -> usize {
-    request.intents.iter().map(Intent::size).sum()
 }
 
 fn refusal<T>(error: &mpsc::error::TrySendError<T>) -> WriteError {
@@ -153,7 +148,7 @@ async fn next_command(queue: &mut mpsc::Receiver<Pending>) -> Vec<Pending> {
     gather(queue).await;
     let (mut taken, mut bytes) = (Vec::with_capacity(REQUESTS_MAX.min(1 + queue.len())), 0);
     while let Some(pending) = next {
-        bytes += size(&pending.request);
+        bytes += pending.request.size();
         taken.push(pending);
         let is_full = taken.len() == REQUESTS_MAX || bytes >= COMMAND_BYTES;
         next = if is_full { None } else { queue.try_recv().ok() };
@@ -203,7 +198,7 @@ fn respond(
 #[cfg(test)]
 mod tests {
     use atoll_core::Value;
-    use atoll_core::intent::Action;
+    use atoll_core::intent::{Action, Intent};
 
     use super::*;
 
@@ -254,7 +249,7 @@ mod tests {
         let mut mebibytes = Vec::new();
         while mebibytes.len() < 3 {
             let command = next_command(&mut waiting.queue).await;
-            mebibytes.extend(command.iter().map(|one| size(&one.request) >> 20));
+            mebibytes.extend(command.iter().map(|one| one.request.size() >> 20));
         }
         assert_eq!(mebibytes, [3, 0, 4]);
     }

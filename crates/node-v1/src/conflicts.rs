@@ -88,7 +88,11 @@ pub(crate) async fn search(http: V1, request: Request) -> Answer {
     } else {
         without_values
     };
-    let (page, vector) = http.data().conflicts(searched(&query)?, show).await?;
+    let filter = ConflictFilter {
+        has_records: true,
+        ..searched(&query)?
+    };
+    let (page, vector) = http.data().conflicts(filter, show).await?;
     let mut found = ConflictSearch::default();
     found.conflicts = page.rows;
     found.next = page.next.map(|(detected, id)| cursor(detected, id));
@@ -209,6 +213,7 @@ pub(super) fn wanted(query: &ConflictQuery) -> Result<ConflictFilter, Refused> {
         collection: collection.transpose()?,
         kind: query.kind.clone(),
         is_open,
+        has_records: false,
         span,
         key: None,
         search: None,

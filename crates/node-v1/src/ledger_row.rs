@@ -22,6 +22,7 @@ pub(super) fn shown(catalog: &Catalog, row: &Row) -> Conflict {
         Row::Broken(violation) => of_constraint(catalog, violation),
         Row::Branches(branches) => of_branches(catalog, branches),
         Row::Dropped(collection, dropped) => of_drop(catalog, collection, dropped),
+        Row::Resolved(row) => row.conflict.clone(),
     }
 }
 

@@ -127,6 +127,7 @@ fn handler(route: &Route) -> Option<MethodRouter<V1>> {
         "listElements" => routing::get(inspect::keys::elements),
         "changeElement" => routing::post(inspect::keys::change_element),
         "inspectCopies" => routing::get(inspect::copies::get),
+        "diffTexts" => routing::post(inspect::diff::post),
         "inspectNodes" => routing::get(inspect::nodes),
         "listPendingRemovals" => routing::get(inspect::removals),
         "listPartitions" => routing::get(partitions::list),

@@ -13,6 +13,7 @@ use atoll_core::idempotency::Derived;
 use atoll_core::intent::{Action, Intent};
 use atoll_core::member::RolledBack;
 use atoll_core::merge::Merged;
+use atoll_core::resolver::Resolver;
 use atoll_core::rights::Transfer;
 use atoll_core::wire::{self, EntryFrame, pb};
 use atoll_core::{
@@ -125,7 +126,7 @@ pub struct Request {
     /// Its home is away: collections that allow it are written here.
     pub is_away: bool,
     /// See [`atoll_core::Entry::resolver`].
-    pub resolver: Option<Box<str>>,
+    pub resolver: Option<Box<Resolver>>,
     /// A region is unreachable, so new stock stays in this region; from level 10 on.
     pub keeps_stock: bool,
     /// No other region confirms the clock, so a removal that finds its key expired deletes the key; from level 10 on.
@@ -142,6 +143,13 @@ impl Request {
             intents,
             ..Request::default()
         }
+    }
+
+    /// About how many bytes it takes in the log.
+    #[must_use]
+    pub fn size(&self) -> usize {
+        let resolver = self.resolver.as_deref().map_or(0, Message::encoded_len);
+        resolver + self.intents.iter().map(Intent::size).sum::<usize>()
     }
 
     /// Whether it only asks a region to transfer escrow shares, or to distribute the pool.
@@ -394,7 +402,7 @@ impl From<&Request> for RequestPb {
             is_away: request.is_away,
             keeps_stock: request.keeps_stock,
             deletes_expired: request.deletes_expired,
-            resolver: request.resolver.as_deref().map(str::to_owned),
+            resolver: request.resolver.clone(),
             derived: request.derived.as_deref().map(derived_to_pb),
             merged: request.merged.iter().map(Into::into).collect(),
             trace: request.trace.map(Into::into),
@@ -410,7 +418,7 @@ impl TryFrom<RequestPb> for Request {
             intents: wire::read_all(request.intents, TryInto::try_into)?,
             trace: request.trace.and_then(Into::into),
             idempotency: idempotency_key(request.idempotency)?,
-            resolver: request.resolver.map(String::into_boxed_str),
+            resolver: request.resolver,
             derived: request
                 .derived
                 .as_deref()
@@ -543,8 +551,8 @@ struct RequestPb {
     keeps_stock: bool,
     #[prost(bool, tag = "14")]
     deletes_expired: bool,
-    #[prost(string, optional, tag = "24")]
-    resolver: Option<String>,
+    #[prost(message, optional, boxed, tag = "24")]
+    resolver: Option<Box<Resolver>>,
 }
 
 #[derive(Clone, PartialEq, Message)]

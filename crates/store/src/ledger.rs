@@ -36,13 +36,13 @@ pub fn resolution(read: &dyn Read, id: ConflictId) -> Result<Option<Resolution>,
     let (state, at) = (Transaction::new(read, 0), &kept.row.at);
     let siblings = state.slot(at)?.siblings;
     let describe = |dot: Dot| -> Result<ResolvingWrite, StoreError> {
-        let user = state
+        let resolver = state
             .with_entry(dot, |entry| entry.resolver.clone())?
             .flatten();
         let current = siblings.iter().find(|version| version.dot == dot);
         Ok(ResolvingWrite {
             dot,
-            user: user.map(String::from).unwrap_or_default(),
+            user: resolver.map(|it| it.user).unwrap_or_default(),
             content: state
                 .said(at, dot)?
                 .or_else(|| current.map(|version| version.content.clone())),

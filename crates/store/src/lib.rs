@@ -36,6 +36,7 @@ pub mod query;
 pub mod raft_log;
 pub mod records;
 pub mod region;
+pub mod resolved;
 pub mod restore;
 pub mod revisions;
 pub mod salvage;

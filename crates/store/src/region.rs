@@ -496,6 +496,7 @@ impl<'a> Work<'a> {
             Command::Trim { before, rows_max } => {
                 let rows = self.next.ledger_rows;
                 self.tx.trim(*before, *rows_max, rows)?;
+                self.tx.trim_resolved(*before, *rows_max)?;
                 Outcome::Done
             }
             Command::Forget { before, keys_max } => {

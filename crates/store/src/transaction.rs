@@ -19,6 +19,7 @@ mod overlay;
 mod prune;
 mod records;
 mod resolution;
+mod resolved;
 mod slots;
 mod spill;
 mod trim;

@@ -33,7 +33,8 @@ test("an owner resolves conflicts within the validator's rules, and others learn
     if (collection === "notes") assert.equal((await settle({ admin: true })).skipped[0].reason, "no admins");
     assert.equal((await settle({ region: "both" })).settled, 1);
     await store.settle();
-    if (collection === "pages") assert.equal((await store.call("GET", "us", path)).resolution.user, "ann");
+    assert.equal((await store.call("GET", "us", path)).resolution.user, "ann");
+    assert.equal((await bob("GET", path)).status, 404);
   }
   const { regions } = (await ann("GET", "/v1/inspect/copies?collection=notes&key=ann:a")).json;
   assert.deepEqual(regions.map(({ item, summary }) => summary.conflict ?? item.value.region), ["both", "both"]);

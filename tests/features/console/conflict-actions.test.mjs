@@ -114,11 +114,14 @@ test("every offered action stores its result in all regions", WITH_BROWSER, asyn
   const page = await visit(t, `${store.servers.ap}/console/#Conflicts`);
   const buttons = page.locator("main .conflict button").filter({ hasNotText: /^Download/ });
 
+  /** @type {string[]} */
+  const ids = [];
   for (const { key, kind, action, offered, input, asks } of cases) {
     await t.test(key, async () => {
       // A deleted Document also has rows for its fields.
       const [row] = conflicts.filter((one) => one.key.includes(key)).sort((a, b) => (a.field ?? "").length - (b.field ?? "").length);
       assert.equal(row?.kind, kind);
+      ids.push(row.id);
       await page.evaluate((hash) => (location.hash = hash), `Conflicts?id=${row.id}&search=${row.id}`);
       await page.locator(`.conflict a[href$="${row.id}"]`).waitFor();
       assert.deepEqual((await buttons.allTextContents()).map((label) => Object.keys(BUTTONS).find((one) => BUTTONS[one].test(label))), offered);
@@ -136,5 +139,9 @@ test("every offered action stores its result in all regions", WITH_BROWSER, asyn
   for (const region of REGIONS) {
     assert.deepEqual(await Promise.all(cases.map(async ({ key, read }) => [region, key, await read(region)])), cases.map(({ key, expected }) => [region, key, expected]));
     assert.deepEqual((await store.call("GET", region, "/v1/inspect/conflicts?state=open")).conflicts, []);
+    for (const id of ids) {
+      const { question, resolution } = await store.call("GET", region, `/v1/inspect/conflicts/${id}`);
+      assert.deepEqual([resolution?.region, Boolean(resolution?.result)], ["ap", true], `the record of ${question.conflict.key} in ${region}`);
+    }
   }
 });

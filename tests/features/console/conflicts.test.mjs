@@ -4,7 +4,7 @@ import { test } from "node:test";
 
 import { OWN, admit, may } from "../access/people.mjs";
 import { ask, until } from "../../support/store.mjs";
-import { WITH_BROWSER, inspect, visit } from "./browser.mjs";
+import { WITH_BROWSER, inspect, loaded, visit } from "./browser.mjs";
 import { conflictStore } from "./conflict-store.mjs";
 import { many } from "./ledger.mjs";
 
@@ -33,7 +33,7 @@ test("the Conflicts page", WITH_BROWSER, async (t) => {
   const open = (/** @type {string} */ query) => page.goto(`${store.servers.eu}/console/#Conflicts?${query}`);
   const answer = (/** @type {string | RegExp} */ name) => page.getByRole("alertdialog").getByRole("button", { name }).click();
   const listed = (/** @type {number} */ count) => until(`${count} rows are listed`, async () => (await page.locator(".conflict-list li").count()) === count);
-  const texts = (/** @type {string} */ selector) => page.locator(`.conflict-versions ${selector}`).allTextContents();
+  const texts = (/** @type {string} */ selector) => loaded(page).then(() => page.locator(`.conflict-versions ${selector}`).allTextContents());
   const stored = async (/** @type {string} */ collection, /** @type {string} */ key) => (await store.settle(), (await store.read(collection, key)).value);
 
   await t.test("compares long text with its base by word, and folds the rest", async () => {
@@ -168,7 +168,7 @@ test("the Conflicts page", WITH_BROWSER, async (t) => {
     await page.shows("You cannot resolve this conflict");
     await open("collection=notes");
     await page.press("Keep the version from eu");
-    await page.shows("Resolved by you");
+    await page.shows("Resolved by ann in eu");
     await page.shows("There may be others.");
     assert.equal(await page.getByText("No open conflicts").count(), 0);
     await open("tab=resolved&collection=pages");

@@ -55,10 +55,10 @@ test("the Data page", WITH_BROWSER, async (t) => {
     await page.shows("Invalid JSON");
   });
 
-  await t.test("saving one field keeps the expiry, and the conflict of another field", async () => {
+  await t.test("saving fields, including nulls, keeps the expiry, and the conflict of another field", async () => {
     for (const collection of CONFLICTED) {
       const before = await store.read(collection, "c10");
-      const edit = (/** @type {any} */ value) => ({ ...value, plan: undefined, orders: {}, address: { ...value.address, lines: [null] } });
+      const edit = (/** @type {any} */ value) => ({ ...value, plan: undefined, orders: {}, address: { ...value.address, lines: [null] }, name: null, "a/b": { c: null, d: 1 } });
       await page.open(`Data?collection=${collection}&key=c10`);
       await save(edit);
       await applied();
@@ -85,7 +85,7 @@ test("the Data page", WITH_BROWSER, async (t) => {
   });
 
   await t.test("asks before a save resolves a conflict", async () => {
-    for (const change of [{ name: null }, { address: "unknown" }]) {
+    for (const change of [{ address: null }, { address: "unknown" }]) {
       await page.open("Data?collection=customers&key=c10");
       await save((value) => ({ ...value, ...change }));
       assert.match(await page.getByRole("alertdialog").textContent(), /\/address\/city/);
@@ -137,6 +137,21 @@ test("the Data page", WITH_BROWSER, async (t) => {
       await applied();
       assert.deepEqual((await store.read("cache", type)).value, { [type]: after });
     }
+  });
+
+  await t.test("appends to a list and a stream", async () => {
+    await page.open("Data?collection=cache&key=jobs");
+    await store.write("eu", "cache", [{ key: "jobs", put: { list: ["changed"] } }, { key: "events", put: { stream: { entries: [{ id: "1-0", fields: ["a", "1"] }], lastId: "1-0" } } }]);
+    await page.enter("New last element", "new");
+    await page.press("Append");
+    await applied();
+    assert.deepEqual((await store.read("cache", "jobs")).value.list, ["changed", "new"]);
+    await page.open("Data?collection=cache&key=events");
+    await page.enter("New entry", '["b", "ü"]');
+    await page.press("Append");
+    await applied();
+    const { elements } = await store.call("GET", "us", "/v1/inspect/elements?collection=cache&key=events");
+    assert.deepEqual(elements.map(({ value }) => JSON.parse(value)), [["a", "1"], ["b", "ü"]]);
   });
 
   await t.test("never reports an unreachable region as equal", async () => {

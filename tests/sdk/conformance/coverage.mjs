@@ -1,10 +1,10 @@
 // Compares the requests that an SDK made with the OpenAPI document.
 
 const TAGS = ["data", "conflicts", "inspect"];
-/** These describe nodes and users. */
-const NOT_DATA = ["inspectNodes", "listPendingRemovals"];
-/** The SDKs read the feed as NDJSON, not as server-sent events. */
-const EXEMPT = ["header last-event-id"];
+/** These describe nodes and users, or serve only the console. */
+const NOT_DATA = ["inspectNodes", "listPendingRemovals", "diffTexts"];
+/** The SDKs read the feed as NDJSON, not as server-sent events. `validate` serves only the CLI. */
+const EXEMPT = ["header last-event-id", "settleConflicts.validate"];
 /** The bodies that an SDK builds. Values and `/ops` bodies are passed through. */
 const BODIES = {
   batch: ["BatchOperation", (body) => body.operations],

@@ -325,7 +325,7 @@ pub struct ElementChange {
     pub data_type: String,
     /// The change applies only while the key has this tag.
     pub tag: String,
-    /// The field, the member, or the index in a list.
+    /// The field, the member, or the index in a list. `*` appends to a list or stream.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
     /// The new value or score. Empty for a member of a set.
@@ -334,6 +334,24 @@ pub struct ElementChange {
     /// Removes the element instead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delete: Option<bool>,
+}
+
+/// Body of `POST /v1/inspect/diff`, and one passage of the response.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TextPair {
+    /// The old text.
+    pub before: String,
+    /// The new text.
+    pub after: String,
+}
+
+/// Response of `POST /v1/inspect/diff`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct TextDiff {
+    /// Changed and unchanged passages, which together contain both texts exactly.
+    pub passages: Vec<TextPair>,
 }
 
 /// Response of `GET /v1/inspect/copies`.

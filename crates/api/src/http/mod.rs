@@ -65,7 +65,7 @@ pub use inspection::{
     ConflictSearch, Element, ElementChange, ElementPage, InspectedValue, InspectionFailure,
     KeyCopies, KeyCopy, KeySummaries, KeySummary, LedgerQuery, MemoryStatus, NodeSummaries,
     NodeSummary, Partitions, PendingRemoval, PendingRemovals, PlannedResolution, RedisKey,
-    ResolutionPreview,
+    ResolutionPreview, TextDiff, TextPair,
 };
 pub use keys::{KeyItem, KeyRef, ReadAnswer, ReadItem, ReadQuery, ReadRequest, Sibling, Siblings};
 pub use level::LevelStatus;

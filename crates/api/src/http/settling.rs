@@ -60,6 +60,9 @@ pub struct SettleRequest {
     /// Writes nothing.
     #[serde(skip_serializing_if = "is_false")]
     pub dry_run: bool,
+    /// Runs `validate_doc_update` even for an administrator.
+    #[serde(skip_serializing_if = "is_false")]
+    pub validate: bool,
 }
 
 /// Where versions disagree.
@@ -93,7 +96,7 @@ pub struct Settled {
     /// The `since` of the next page; absent on the last.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
-    /// The entry of one of the writes. Absent for `Revisions`.
+    /// The entry of one of the writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dot: Option<String>,
     /// A session that covers the writes, if there were any.

@@ -176,6 +176,18 @@ pub(super) const COPIES: Route = Route {
     )
 };
 
+pub(super) const DIFF: Route = Route {
+    method: Method::Post,
+    answered_by: AnsweredBy::Any,
+    body: Content::Json("TextPair"),
+    answers: &[ok("TextDiff")],
+    ..read(
+        "/v1/inspect/diff",
+        "diffTexts",
+        "Compares two texts by word.",
+    )
+};
+
 pub(super) const NODES: Route = Route {
     matter: Matter::State,
     answered_by: AnsweredBy::Any,
@@ -359,6 +371,16 @@ pub(super) fn all() -> Vec<Shape> {
                 ("tag", text()),
             ],
             vec![("name", text()), ("value", text()), ("delete", flag())],
+        ),
+        (
+            "TextPair",
+            vec![("before", text()), ("after", text())],
+            vec![],
+        ),
+        (
+            "TextDiff",
+            vec![("passages", list(&of("TextPair")))],
+            vec![],
         ),
         ("KeyCopies", vec![("regions", list(&of("KeyCopy")))], vec![]),
         (

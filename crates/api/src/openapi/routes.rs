@@ -594,6 +594,7 @@ const OTHERS: &[Route] = &[
     inspection::ELEMENTS,
     inspection::CHANGE_ELEMENT,
     inspection::COPIES,
+    inspection::DIFF,
     inspection::NODES,
     inspection::REMOVALS,
     inspection::PARTITIONS,

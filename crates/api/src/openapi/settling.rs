@@ -39,6 +39,7 @@ pub(super) fn all() -> Vec<Shape> {
         ("value", any()),
         ("delete", flag()),
         ("dryRun", flag()),
+        ("validate", flag()),
     ];
     vec![
         (

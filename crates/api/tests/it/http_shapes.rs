@@ -535,6 +535,8 @@ fn of_inspection() -> Vec<String> {
         matching_schema::<ElementPage>(),
         matching_schema::<Element>(),
         matching_schema::<ElementChange>(),
+        matching_schema::<TextPair>(),
+        matching_schema::<TextDiff>(),
         matching_schema::<KeyCopies>(),
         matching_schema::<KeyCopy>(),
         matching_schema::<NodeSummaries>(),
@@ -549,7 +551,7 @@ fn of_inspection() -> Vec<String> {
 fn of_settling() -> [(&'static str, Value); 5] {
     use atoll_api::http;
     let place = json!({"id": "1", "tag": "2", "key": "a", "field": "/b"});
-    let asked = json!({"collection": "pages", "kind": "unique", "field": "/b", "since": "3", "limit": 1, "places": [place], "take": "eu", "value": 1, "delete": true, "dryRun": true});
+    let asked = json!({"collection": "pages", "kind": "unique", "field": "/b", "since": "3", "limit": 1, "places": [place], "take": "eu", "value": 1, "delete": true, "dryRun": true, "validate": true});
     let remedy = json!({"name": "Set", "field": "/b", "prevents": 1, "exact": true, "summary": "c", "manifest": "d"});
     let hot = json!([{"name": "a", "conflicts": 1}]);
     let advice = json!({"collection": "pages", "conflicts": 1, "keys": hot, "prefixes": hot, "remedies": [remedy]});

@@ -108,26 +108,36 @@ impl ConflictsCommand {
         match self.order {
             Order::List(list) => list.run(target).await,
             Order::Show { id } => {
-                let client = target.client().await?;
-                let conflict = client.conflict(&id).await?;
-                let resolution = match conflict.resolved {
-                    Some(_) => ledger::inspect(&client, &id)
-                        .await?
-                        .and_then(|it| it.resolution),
-                    None => None,
-                };
-                output::show(
-                    target.format(),
-                    &Shown {
-                        conflict,
-                        resolution,
-                    },
-                    detail,
-                )
+                let shown = Box::pin(Shown::read(&target.client().await?, &id)).await?;
+                output::show(target.format(), &shown, detail)
             }
             Order::Settle(settle) => settle.run(target).await,
             Order::Resolve(resolve) => resolve.run(target).await,
         }
+    }
+}
+
+impl Shown {
+    async fn read(client: &Client, id: &str) -> Result<Shown, Failure> {
+        let (conflict, resolution) = match client.conflict(id).await {
+            Ok(conflict) if conflict.resolved.is_none() => (conflict, None),
+            Ok(conflict) => (
+                conflict,
+                ledger::inspect(client, id)
+                    .await?
+                    .and_then(|it| it.resolution),
+            ),
+            // Only the inspection API has resolved constraint violations and revision conflicts.
+            Err(error) if error.reason() == Some(Reason::NotFound) => {
+                let found = ledger::inspect(client, id).await?.ok_or(error)?;
+                (found.question.conflict, found.resolution)
+            }
+            Err(error) => return Err(error.into()),
+        };
+        Ok(Shown {
+            conflict,
+            resolution,
+        })
     }
 }
 
@@ -160,10 +170,16 @@ impl List {
 /// A page, and whether permissions could hide rows. Servers before 0.4.0 can only list.
 async fn page(client: &Client, query: &LedgerQuery) -> Result<(ConflictList, bool), Failure> {
     let is_plain = query.order.is_some() && query.to.is_none() && query.search.is_none();
+    // Scripts for 0.3.0 expect these rows to leave the default list when they are resolved.
+    let is_listed = |one: &Conflict| {
+        query.state.is_some()
+            || one.resolved.is_none()
+            || !["unique", "reference", branches::KIND].contains(&one.kind.as_str())
+    };
     match client.search_conflicts(query).await {
         Ok(found) => Ok((
             ConflictList {
-                conflicts: found.conflicts,
+                conflicts: found.conflicts.into_iter().filter(is_listed).collect(),
                 next: found.next,
             },
             found.restricted,
@@ -372,13 +388,13 @@ fn version_row(version: &ConflictVersion) -> [String; 5] {
         }
         (None, None) => "(no longer retained)".to_owned(),
     };
-    let wins = match version.wins {
-        Some(true) => "wins",
-        Some(false) => "loses",
-        None => version.key.as_deref().unwrap_or("kept"),
+    let verdict = version.wins.map(|wins| if wins { "wins" } else { "loses" });
+    let label = match (version.key.as_deref(), verdict) {
+        (Some(key), Some(verdict)) => format!("{key} {verdict}"),
+        (key, verdict) => key.or(verdict).unwrap_or("kept").to_owned(),
     };
     [
-        wins.to_owned(),
+        label,
         version.region.clone(),
         version.time.clone(),
         version.dot.clone(),

@@ -4,7 +4,7 @@ use atoll_api::http::{Conflict, RawJson};
 use atoll_client::Client;
 use serde_json::{Value, json};
 
-use super::Choice;
+use super::{Choice, settle_with_record};
 use crate::failure::Failure;
 use crate::json;
 use crate::transfer::leaves;
@@ -35,13 +35,16 @@ pub(crate) async fn resolve(
         .ok_or_else(|| {
             Failure::new("cannot resolve the conflict: its ledger row does not list the revisions")
         })?["_id"];
-    let mut documents = Vec::new();
+    let (mut documents, mut kept, mut new) = (Vec::new(), None, None::<&RawJson>);
     match choice {
         Choice::Delete => {}
         Choice::Version(wanted) => {
-            revs.remove(chosen(conflict, &revs, wanted)?);
+            let index = chosen(conflict, &revs, wanted)?;
+            revs.remove(index);
+            kept = Some(index);
         }
         Choice::Value(value) => {
+            new = Some(value);
             let rev = revs.remove(0);
             let winner =
                 leaves::fetch(client, place, &[json!({"id": id, "rev": rev})], false).await?;
@@ -52,6 +55,19 @@ pub(crate) async fn resolve(
                 .take();
             documents.push(replacing(value, id, rev, &stubs)?);
         }
+    }
+    // Only the CouchDB protocol can write these members.
+    let needs_protocol = new
+        .and_then(|value| value.value().ok())
+        .is_some_and(|value| {
+            value.get("_attachments").is_some() || value.get("_deleted").is_some()
+        });
+    if !needs_protocol
+        && Box::pin(settle_with_record(client, conflict, kept, new))
+            .await?
+            .is_some()
+    {
+        return Ok(revs.into_iter().map(str::to_owned).collect());
     }
     documents.extend(
         revs.iter()

@@ -4,6 +4,7 @@
 
 pub(crate) mod collections;
 pub(crate) mod copies;
+pub(crate) mod diff;
 pub(crate) mod keys;
 
 use std::time::Duration;

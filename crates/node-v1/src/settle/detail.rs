@@ -7,16 +7,17 @@ use http::StatusCode;
 use serde::Deserialize;
 
 use atoll_api::http::{
-    ConflictAction, ConflictDetail, ConflictResolution, InspectedValue, InspectionFailure, RawJson,
+    ConflictAction, ConflictDetail, ConflictResolution, InspectedValue, InspectionFailure,
+    Question, RawJson,
 };
 use atoll_core::{Content, Value};
-use atoll_node_data::{Row, Versions};
+use atoll_node_data::{Resolved, Row, Versions};
 use atoll_node_http::Refused;
 
 use super::question::{Scope, Standing};
 use super::writes::{self, Choice};
 use crate::shown::Shown;
-use crate::{Answer, V1, inspect, ledger_row, reply};
+use crate::{Answer, V1, conflicts, inspect, ledger_row, reply};
 
 /// Planning one version looks at all the others, so further versions get the result of the last planned one.
 const PLANNED_VERSIONS_MAX: usize = 8;
@@ -27,6 +28,11 @@ struct NoQuery {}
 
 pub(crate) async fn get(http: V1, Path(id): Path<String>, request: Request) -> Answer {
     inspect::begin::<NoQuery>(&http, request).await?;
+    if let Some(id) = conflicts::id(&id)
+        && let Some(Row::Resolved(row)) = http.data().resolved_conflict(id).await?
+    {
+        return reply::json(StatusCode::OK, &of_record(&http, *row));
+    }
     // Read first, so that its tag never covers a write that the question has not seen.
     let recorded = Standing::read(&http, &id, Scope::Recorded).await?;
     let standing = Standing::read(&http, &id, Scope::Current).await?;
@@ -47,13 +53,36 @@ pub(crate) async fn get(http: V1, Path(id): Path<String>, request: Request) -> A
     reply::json(StatusCode::OK, &detail)
 }
 
+fn of_record(http: &V1, row: Resolved) -> ConflictDetail {
+    let mut resolution = ConflictResolution::default();
+    (resolution.by, resolution.time) = (
+        "write".to_owned(),
+        row.conflict.resolved.clone().unwrap_or_default(),
+    );
+    resolution.region = Some(http.node().catalog().regions.shown(row.replica));
+    resolution.user = (!row.user.is_empty()).then_some(row.user);
+    resolution.result = row.result;
+    let mut detail = ConflictDetail::from(Question {
+        conflict: row.conflict,
+        tag: None,
+        suggestion: None,
+        both_changed: Vec::new(),
+    });
+    detail.resolution = Some(resolution);
+    detail
+}
+
 async fn actions(http: &V1, standing: &Standing) -> Vec<ConflictAction> {
     let (versions, mut actions) = (&standing.shown.versions, Vec::new());
     let mut last: Option<InspectionFailure> = None;
     for (at, version) in versions.iter().enumerate() {
-        let take = match &standing.row {
-            Row::Branches(row) => row.leaves[at].0.rev.to_string(),
-            _ => version.key.clone().unwrap_or_else(|| version.dot.clone()),
+        // A dot is preferred, because a key can be named like a region, or `latest`.
+        let take = match (&standing.row, &version.key) {
+            (Row::Branches(row), _) => row.leaves[at].0.rev.to_string(),
+            (_, Some(key)) if versions.iter().filter(|one| one.dot == version.dot).count() > 1 => {
+                key.clone()
+            }
+            _ => version.dot.clone(),
         };
         if at < PLANNED_VERSIONS_MAX {
             last = rejection(http, standing, &Choice::Version(take.clone())).await;
@@ -130,7 +159,7 @@ async fn resolution(http: &V1, row: &Versions) -> Result<Option<ConflictResoluti
     Ok(Some(resolution))
 }
 
-fn inspected(value: Option<&Value>) -> InspectedValue {
+pub(super) fn inspected(value: Option<&Value>) -> InspectedValue {
     let (shown, mut result) = (
         value.map(Shown::of).unwrap_or_default(),
         InspectedValue::default(),

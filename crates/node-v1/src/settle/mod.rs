@@ -6,6 +6,7 @@
 pub(crate) mod detail;
 pub(crate) mod preview;
 mod question;
+mod record;
 mod target;
 mod writes;
 
@@ -19,6 +20,7 @@ use atoll_api::http::{
     LIMIT_MAX, Place, REQUEST_BYTES_MAX, Reason, SettleRequest, Settled, Skipped, VALUE_BYTES_MAX,
 };
 use atoll_core::permission::Verb;
+use atoll_core::resolver::Resolver;
 use atoll_core::token::TokenKind;
 use atoll_core::{Dot, Level};
 use atoll_node_data::Write;
@@ -85,7 +87,10 @@ pub(super) async fn settle(http: V1, request: Request) -> Answer {
             .standing()
             .ok()
             .and_then(|caller| caller.principal());
-        like.request.resolver = Some(user.unwrap_or_default().into());
+        like.request.resolver = Some(Box::new(Resolver {
+            user: user.unwrap_or_default(),
+            conflict: None,
+        }));
     }
     let settling = Settling {
         http: &http,
@@ -284,9 +289,13 @@ impl Settling<'_> {
             .filter(|tag| place.tag.is_empty() || *tag == place.tag);
         place.tag = tag.ok_or_else(|| Refused::new(Reason::PreconditionFailed, CHANGED))?;
         let plan = writes::plan(self.http, &standing, &self.choice).await?;
-        match self.asked.dry_run {
-            true => Ok(None),
-            false => plan.write(self.http, &self.like).await,
+        if self.asked.validate {
+            plan.validate(self.http).await?;
         }
+        if self.asked.dry_run {
+            return Ok(None);
+        }
+        let record = record::describe(&standing, &writes::choose(&standing, &self.choice)?);
+        plan.write(self.http, &self.like, record).await
     }
 }

@@ -6,12 +6,13 @@ use atoll_core::constraint::Constraint;
 use atoll_core::content::Class;
 use atoll_core::intent::{Action, Intent, Precondition};
 use atoll_core::permission::Verb;
-use atoll_core::revisions::{Answer, Body, Edit, keys};
+use atoll_core::resolver::ResolvedConflict;
+use atoll_core::revisions::{Answer, Body, Change, Edit, Edits, keys};
 use atoll_core::state::{LedgerRow, SlotName};
 use atoll_core::types::mixed::inspect::{self, Assignment};
 use atoll_core::types::mixed::{self, Kind, names};
 use atoll_core::{CollectionName, Content, DataType, Dot, Path, Value};
-use atoll_node_data::{Batch, Database, Row, Write, lens};
+use atoll_node_data::{Database, Row, Write, lens};
 use atoll_node_http::{Refused, path};
 use atoll_store::revisions::conflicts::Branches;
 use atoll_store::violations::Violation;
@@ -39,7 +40,7 @@ pub(super) enum Chosen {
 }
 
 pub(super) enum Plan {
-    /// One after the other: their keys may have different homes.
+    /// One write for each key: the keys may have different homes.
     Keys(Vec<Intent>),
     Redis(mixed::Batch),
     Revisions {
@@ -57,7 +58,7 @@ pub(super) async fn plan(http: &V1, standing: &Standing, choice: &Choice) -> Res
         (Row::Versions(versions), Some(contest)) => {
             let row = &versions.conflict.row;
             match &contest.slot.target {
-                Target::Key(key) => vec![of_versions(http, standing, row, contest, key, chosen)?],
+                Target::Key(key) => of_versions(http, standing, row, contest, key, chosen)?,
                 Target::Redis(kind, seen) => {
                     let assignment = of_element(&row.at, *kind, contest, chosen)?;
                     let batch = http
@@ -68,7 +69,9 @@ pub(super) async fn plan(http: &V1, standing: &Standing, choice: &Choice) -> Res
                 }
             }
         }
-        (Row::Versions(_) | Row::Dropped(..), _) => return Err(invalid(CHANGED)),
+        (Row::Versions(_) | Row::Dropped(..) | Row::Resolved(_), _) => {
+            return Err(invalid(CHANGED));
+        }
     };
     for intent in &mut intents {
         http.data()
@@ -201,20 +204,29 @@ fn set_field(
     key: &KeyState,
     mut value: Json,
     is_new: bool,
-) -> Result<Action, Refused> {
+) -> Result<Vec<Intent>, Refused> {
+    let mut merge = None;
     // A merge patch cannot store `null`.
     if value == null() || (is_new && has_null(&value)) {
-        let needs_put =
-            || invalid("storing null rewrites the Document; resolve its other conflicts first");
-        let mut document = json_of(key.replaceable.as_ref().ok_or_else(needs_put)?)?;
-        *member_mut(&mut document, path).ok_or_else(needs_put)? = value;
-        return Ok(Action::Put(Value::json(document.to_string())));
+        // Unlike the operation `merge`, a PUT works at every feature level.
+        if let Some(mut document) = key.replaceable.as_ref().map(json_of).transpose()?
+            && let Some(member) = member_mut(&mut document, path)
+        {
+            *member = value;
+            return Ok(intents_for(
+                key,
+                [Action::Put(Value::json(document.to_string()))],
+            ));
+        }
+        let operation = value.clone().at(&path.pointer()).at("/merge");
+        merge = Some(Action::Ops(operation.to_string().into()));
     }
     omit_nulls(&mut value);
     if let Some(current) = contest.slot.current.as_ref().filter(|_| is_new) {
         remove_others(&mut value, &json_of(current)?);
     }
-    Ok(patch(&path.pointer(), value))
+    let first = (value != null()).then(|| patch(&path.pointer(), value));
+    Ok(intents_for(key, first.into_iter().chain(merge)))
 }
 
 fn has_null(value: &Json) -> bool {
@@ -260,7 +272,7 @@ fn of_versions(
     contest: &Contest,
     key: &KeyState,
     chosen: Chosen,
-) -> Result<Intent, Refused> {
+) -> Result<Vec<Intent>, Refused> {
     if key.waits_for_key && contest.scope == Scope::Current {
         return Err(invalid(
             "one side has deleted the whole key; resolve that conflict first",
@@ -292,11 +304,11 @@ fn of_versions(
         // A version of a Document has the fields that its writer named, and no others.
         (DataType::Document, None, Some(value)) if !is_new && !is_whole => match &key.survivor {
             Some(document) => Action::Put(document.clone()),
-            None => set_field(&row.at.path, contest, key, json_of(&value)?, false)?,
+            None => return set_field(&row.at.path, contest, key, json_of(&value)?, false),
         },
         (DataType::Register | DataType::Document, None, Some(value)) => Action::Put(value),
         (DataType::Document, Some(_), Some(value)) => {
-            set_field(&row.at.path, contest, key, json_of(&value)?, is_new)?
+            return set_field(&row.at.path, contest, key, json_of(&value)?, is_new);
         }
         (DataType::Document, Some(field), None) => patch(field, null()),
         (DataType::Map, Some(field), Some(value)) => ops("/put", json_of(&value)?.at(field)),
@@ -313,10 +325,17 @@ fn of_versions(
             )));
         }
     };
-    Ok(Intent {
+    Ok(intents_for(key, [action]))
+}
+
+/// Only the first has the precondition, because it changes the key.
+fn intents_for(key: &KeyState, actions: impl IntoIterator<Item = Action>) -> Vec<Intent> {
+    let mut precondition = key.unchanged.precondition;
+    Vec::from_iter(actions.into_iter().map(|action| Intent {
         action,
+        precondition: precondition.take(),
         ..key.unchanged.clone()
-    })
+    }))
 }
 
 async fn of_constraint(http: &V1, row: &Violation, chosen: Chosen) -> Result<Vec<Intent>, Refused> {
@@ -441,18 +460,19 @@ async fn of_branches(http: &V1, row: &Branches, chosen: Chosen) -> Result<Plan, 
             };
         }
     }
+    let plan = Plan::Revisions {
+        database,
+        id: named.id,
+        edits,
+    };
     if http
         .data()
         .check_is_above_validators("skip validation")
         .is_err()
     {
-        (http.0.validate)(database.clone(), named.id.clone(), edits.clone()).await?;
+        plan.validate(http).await?;
     }
-    Ok(Plan::Revisions {
-        database,
-        id: named.id,
-        edits,
-    })
+    Ok(plan)
 }
 
 #[derive(serde::Deserialize)]
@@ -462,44 +482,65 @@ struct Named {
 }
 
 impl Plan {
-    /// Returns the last entry that it wrote, if known.
-    pub(super) async fn write(self, http: &V1, like: &Write) -> Result<Option<Dot>, Refused> {
-        let mut entry = None;
-        match self {
+    /// Runs `validate_doc_update` for the edits of a CouchDB document.
+    pub(super) async fn validate(&self, http: &V1) -> Result<(), Refused> {
+        if let Plan::Revisions {
+            database,
+            id,
+            edits,
+        } = self
+        {
+            (http.0.validate)(database.clone(), id.clone(), edits.clone()).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the last entry that it wrote, if known. That entry carries the `record`.
+    pub(super) async fn write(
+        self,
+        http: &V1,
+        like: &Write,
+        mut record: Option<ResolvedConflict>,
+    ) -> Result<Option<Dot>, Refused> {
+        let writes: Vec<Vec<Intent>> = match self {
             Plan::Redis(batch) => {
-                entry = http
-                    .data()
-                    .assign(&batch, like.clone())
-                    .await?
-                    .written
-                    .entry;
+                let receipt = http.data().assign(&batch, like.clone()).await?;
+                return Ok(receipt.written.entry.map(|(dot, _)| dot));
             }
-            Plan::Keys(intents) => {
-                for intent in intents {
-                    let mut write = like.clone();
-                    write.request.intents = vec![intent];
-                    entry = Box::pin(http.data().write(write))
-                        .await
-                        .result?
-                        .written
-                        .entry;
-                }
-            }
-            // One by one, so that no leaf is deleted for a new value that was not taken.
+            Plan::Keys(intents) => intents
+                .chunk_by(|a, b| a.key == b.key)
+                .map(<[Intent]>::to_vec)
+                .collect(),
+            // One by one, so that no leaf is deleted for a new value that was not accepted.
             Plan::Revisions {
                 database,
                 id,
                 edits,
             } => {
-                for edit in edits {
-                    let mut batch = Batch::new(&database);
-                    batch.edit(0, id.clone(), edit).await?;
-                    if !matches!(batch.finish().await?[..], [(_, Answer::Done(_))]) {
-                        return Err(Refused::new(Reason::PreconditionFailed, CHANGED));
-                    }
-                }
+                let intent = |edit: Edit| {
+                    let change = Change::Edits(Edits {
+                        long_id: (id.len() > keys::SHORT_ID_BYTES).then(|| id.clone()),
+                        edits: vec![edit],
+                    });
+                    vec![change.intent(database.collection.clone(), database.name.document(&id))]
+                };
+                edits.into_iter().map(intent).collect()
+            }
+        };
+        let (count, mut last) = (writes.len(), None);
+        for (at, intents) in writes.into_iter().enumerate() {
+            let mut write = like.clone();
+            write.request.intents = intents;
+            if let Some(resolver) = &mut write.request.resolver {
+                resolver.conflict = record.take_if(|_| at + 1 == count);
+            }
+            let written = Box::pin(http.data().write(write)).await.result?.written;
+            last = written.entry.map(|(dot, _)| dot);
+            let answers = written.output.into_answers();
+            if !answers.iter().all(|one| matches!(one, Answer::Done(_))) {
+                return Err(Refused::new(Reason::PreconditionFailed, CHANGED));
             }
         }
-        Ok(entry.map(|(dot, _)| dot))
+        Ok(last)
     }
 }

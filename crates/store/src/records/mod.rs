@@ -27,6 +27,7 @@ pub mod log_index;
 pub mod numbers;
 mod provenance;
 pub mod recovery;
+pub(crate) mod resolved;
 pub mod retained;
 pub(crate) mod revisions;
 mod rules;

@@ -156,6 +156,7 @@ impl Work<'_> {
         let declared = &catalog.collections;
         (catalog.indexes).retain(|one| one.collection != *name || declared.contains_key(name));
         self.tx.clear_slots(name)?;
+        self.tx.clear_resolved(name)?;
         self.tx.clear_records(revisions::prefix(name));
         self.tx.clear_records(numbers::key(name, ""));
         self.forget_remade(name);

@@ -405,6 +405,9 @@ impl Work<'_> {
         self.note_number(&entry)?;
         self.note_remade(&entry);
         self.tx.note_forgotten(&entry)?;
+        if self.drafts_as.is_none() {
+            self.tx.note_resolved(&entry)?;
+        }
         let quotes = entry.quotes.clone();
         self.add(entry, sender, frame);
         self.tx.keep_values(quotes)

@@ -95,7 +95,7 @@ impl Transaction<'_> {
         at: &SlotName,
         dot: Dot,
     ) -> Result<(), StoreError> {
-        let Some(user) = self
+        let Some(resolver) = self
             .with_entry(dot, |entry| entry.resolver.clone())?
             .flatten()
         else {
@@ -107,7 +107,7 @@ impl Transaction<'_> {
         };
         let write = ledger_values::ResolvingWrite {
             dot,
-            user: user.into(),
+            user: resolver.user,
             content: self.said(at, dot)?,
         };
         if let Some(record) = record {

@@ -173,7 +173,7 @@ async fn overriding_a_winning_delete_restores_the_whole_document() {
 }
 
 #[tokio::test]
-async fn a_search_pages_through_rows_of_all_kinds_in_both_directions() {
+async fn rows_of_all_kinds_are_searched_counted_and_remembered() {
     let people = "type: Document, fields: [{path: /email, unique: true}]";
     let store = Store::start(&manifest(&[
         ("docs", SIBLINGS),
@@ -213,6 +213,7 @@ async fn a_search_pages_through_rows_of_all_kinds_in_both_directions() {
         assert_eq!(newest, oldest);
     }
     assert_eq!(search("search=ITEM2&limit=1").await.len(), 3);
+    assert_eq!(search("search=item2/a").await.len(), 1);
     let times = column(&oldest, "detected");
     let earlier = times.iter().filter(|time| **time < times[6]).count();
     assert_eq!(search(&format!("to={}", times[6])).await.len(), earlier);
@@ -241,6 +242,43 @@ async fn a_search_pages_through_rows_of_all_kinds_in_both_directions() {
         counts,
         json!([["docs", 4, 4], ["notes", 4, 4], ["people", 8, 4]])
     );
+
+    for (kind, choice, result) in [
+        ("unique", "--keep=item0us", r#""0""#),
+        ("revisions", "--take=us", r#""a":"us""#),
+    ] {
+        let rows = search(&format!("kind={kind}&search=item0")).await;
+        let id = column(&rows, "id")[0];
+        store.atoll(&format!("conflicts resolve {id} {choice} --region eu"));
+        store
+            .play(&format!("settle\n us GET /v1/conflicts/{id} => 404"))
+            .await;
+        let shown = store.atoll(&format!("conflicts show {id} --region ap"));
+        assert!(
+            shown
+                .lines()
+                .any(|line| line.starts_with("result") && line.contains(result)),
+            "{shown}"
+        );
+        assert!(store.atoll("conflicts list --state resolved").contains(id));
+        assert!(!store.atoll("conflicts list").contains(id));
+    }
+}
+
+#[tokio::test]
+async fn storing_null_leaves_the_conflicts_of_other_fields_open() {
+    let store = Store::start(&manifest(&[("docs", SIBLINGS)])).await;
+    let script = r#"cut us
+        eu PUT docs/keys/k {"a":null,"b":1,"c":1}
+        us PUT docs/keys/k {"a":2,"b":2,"c":2}
+        heal
+        eu POST /v1/conflicts/settle {"collection":"docs","field":"/a","take":"eu"} => 200 "settled":1
+        eu POST /v1/conflicts/settle {"collection":"docs","field":"/b","value":{"x":null,"y":1}} => 200 "settled":1
+        eu POST /v1/conflicts/settle {"collection":"docs","field":"/c","take":"eu"} => 200 "settled":1
+        settle"#;
+    store.play(script).await;
+    let expected = json!({"a": null, "b": {"x": null, "y": 1}, "c": 1});
+    assert_everywhere(&store, "docs/keys/k", &expected).await;
 }
 
 #[tokio::test]

@@ -10,6 +10,7 @@ use crate::{Key, Path, Slot};
 
 /// A page ends once its names and values are larger.
 const PAGE_BYTES: usize = 1 << 20;
+const APPEND: &[u8] = b"*";
 
 /// Some elements of a key.
 #[derive(Debug, Clone, Default)]
@@ -103,7 +104,7 @@ pub fn current(path: &Path, slot: &Slot) -> Option<Bytes> {
 pub struct Assignment {
     /// The key must be of this kind, or absent.
     pub kind: Kind,
-    /// A field, a member, a stream's entry ID, or the decimal index in a list. Ignored for a string.
+    /// A field, a member, a stream's entry ID, or the decimal index in a list. `*` appends to a list or stream. Ignored for a string.
     pub name: Bytes,
     /// A value or score, which is ignored for a set. `None` removes the element.
     pub value: Option<Bytes>,
@@ -111,7 +112,7 @@ pub struct Assignment {
 
 impl Assignment {
     /// The commands that make it. They write a new version even if the value is unchanged, and so replace concurrent versions.
-    /// Empty for a new value of a stream's entry, which is immutable.
+    /// Empty for a value of a stream, unless it appends a JSON array of fields and values.
     #[must_use]
     pub fn calls(&self, key: &Key, expires_ms: Option<u64>, seed: u64) -> Vec<Call> {
         let (name, mut calls) = (&self.name, Vec::new());
@@ -145,7 +146,17 @@ impl Assignment {
                 }
             }
             (Kind::Stream | Kind::StreamEnd, None) => call("xdel", &[name]),
-            (Kind::Stream | Kind::StreamEnd, Some(_)) => {}
+            (Kind::Stream | Kind::StreamEnd, Some(entry)) => {
+                if let Ok(texts) = serde_json::from_str::<Vec<String>>(&names::text(entry))
+                    && name[..] == *APPEND
+                    && texts.len() >= 2
+                {
+                    let mut words = vec![name.clone()];
+                    words.extend(texts.iter().map(String::as_str).map(names::bytes));
+                    call("xadd", &Vec::from_iter(&words));
+                }
+            }
+            (Kind::List, Some(value)) if name[..] == *APPEND => call("rpush", &[value]),
             (Kind::List, Some(value)) => call("lset", &[name, value]),
             (Kind::List, None) => {
                 // Redis cannot remove by index.

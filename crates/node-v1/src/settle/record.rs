@@ -1,0 +1,36 @@
+//! Describes a constraint violation or revision conflict for the write that makes its row disappear.
+
+use atoll_core::resolver::ResolvedConflict;
+use atoll_node_data::{Resolved, Row};
+
+use super::detail::inspected;
+use super::question::Standing;
+use super::writes::Chosen;
+
+/// `None` for the rows that stay in the ledger.
+pub(super) fn describe(standing: &Standing, chosen: &Chosen) -> Option<ResolvedConflict> {
+    let versions = &standing.shown.versions;
+    let value_at = |at: usize| {
+        let mut result = inspected(None);
+        (result.deleted, result.value) =
+            (false, versions.get(at).and_then(|one| one.value.clone()));
+        result
+    };
+    let (outcome, result) = match (&standing.row, chosen) {
+        (Row::Versions(_) | Row::Dropped(..) | Row::Resolved(_), _) => return None,
+        (_, Chosen::Nothing) => ("deleted", inspected(None)),
+        (_, Chosen::Version(at)) => ("version-kept", value_at(*at)),
+        (Row::Branches(_), Chosen::Value(value)) => ("replaced", inspected(Some(value))),
+        // The readers of this row may lack permission for the new Document, so the result is only the reference.
+        (Row::Broken(_), Chosen::Value(_)) => ("target-created", value_at(0)),
+    };
+    let mut conflict = standing.shown.clone();
+    outcome.clone_into(&mut conflict.outcome);
+    for (at, version) in conflict.versions.iter_mut().enumerate() {
+        version.wins = match chosen {
+            Chosen::Version(kept) => Some(at == *kept),
+            Chosen::Value(_) | Chosen::Nothing => None,
+        };
+    }
+    Resolved::describe(&standing.row, conflict, result)
+}
