@@ -538,8 +538,7 @@ impl Data {
             && lens.spec.rules.merge.is_some()
         {
             let (at, plan) = (&row.conflict.row.at, contest.plan.as_ref());
-            let merged = self.merge_slot(&lens, at, plan).await;
-            row.merged = Some(crate::functions::timeout_as_failure(merged, Err)?);
+            row.merged = Some(self.merge_slot(&lens, at, plan).await?);
             if let Some(Ok(Some(_))) = row.merged {
                 row.conflict.resolved.get_or_insert(row.conflict.detected);
             }

@@ -81,11 +81,6 @@ pub enum DataError {
     Memory(#[from] MemoryError),
     #[error("no worker process is available for scripts, functions or texts; try again")]
     FunctionsBusy,
-    /// A faster node may have a result, so the fallback policy would make regions return different values.
-    #[error(
-        "the merge function exceeded its time limit for key {0:?}; overwrite the key, or declare a faster function"
-    )]
-    MergeTimeout(String),
     #[error("cannot merge this text: its updates contradict each other")]
     NotMerged,
     #[error("the read was interrupted")]
@@ -130,9 +125,7 @@ impl DataError {
             DataError::ImpossibleConcern { .. } => Reason::InvalidHeader,
             DataError::ConcernNotMet { .. } => Reason::WriteConcernTimeout,
             DataError::AnswerTooLarge { .. } => Reason::TooLarge,
-            DataError::TooManyFollowers | DataError::FunctionsBusy | DataError::MergeTimeout(_) => {
-                Reason::Overloaded
-            }
+            DataError::TooManyFollowers | DataError::FunctionsBusy => Reason::Overloaded,
             DataError::NoLeader | DataError::LeaderOutdated | DataError::Lagging => {
                 Reason::NoLeader
             }

@@ -149,19 +149,15 @@ impl Data {
             return Ok(Ok(None));
         };
         let arguments = plan.map(|plan| plan.arguments(lens, &at.key, &at.path));
-        let merged: Option<Merged> = match (&arguments, self.node().config().functions) {
-            (_, Setting::Off) => Some(Err(
-                "this node's configuration file sets `functions: Off`".into()
-            )),
-            (None, _) => Some(Err(
-                "the common ancestor of the versions is no longer available".into(),
-            )),
-            (Some(None), _) => Some(Err("a version is not JSON".into())),
+        let merged = match (&arguments, self.node().config().functions) {
+            (_, Setting::Off) => Err("this node's configuration file sets `functions: Off`".into()),
+            (None, _) => Err("the common ancestor of the versions is no longer available".into()),
+            (Some(None), _) => Err("a version is not JSON".into()),
             (Some(Some(arguments)), _) => {
                 let call = (digest(source), digest(arguments));
                 let known = self.0.functions.cache().get(call);
                 match known {
-                    Some(_) => known,
+                    Some(merged) => merged,
                     None => self.run_function(call, source, arguments).await?,
                 }
             }
@@ -176,10 +172,10 @@ impl Data {
                 .get(collection)
                 .is_some_and(|spec| spec.rules.merge.as_ref() == Some(source))
         };
-        if !matches!(merged, Some(Ok(_))) && is_declared() {
+        if merged.is_err() && is_declared() {
             self.node().metrics().merge_failed(collection.as_str());
         }
-        merged.ok_or_else(|| DataError::MergeTimeout(at.key.as_str().to_owned()))
+        Ok(merged)
     }
 
     /// Calls a design document's function for the first few of `calls`, and for at least one.
@@ -204,49 +200,35 @@ impl Data {
         Job::result(output).ok_or(DataError::FunctionsBusy)
     }
 
-    /// `None` after a timeout.
     async fn run_function(
         &self,
         call: Call,
         source: &str,
         arguments: &str,
-    ) -> Result<Option<Merged>, DataError> {
+    ) -> Result<Merged, DataError> {
         let waiting = tokio::time::timeout(ENGINE_WITHIN, self.0.functions.engines.acquire());
         let _engine = waiting.await.map_err(|_| DataError::FunctionsBusy)?;
         if let Some(merged) = self.0.functions.cache().get(call) {
-            return Ok(Some(merged));
+            return Ok(merged);
         }
         if self.0.functions.cache().has_timed_out(call) {
-            return Ok(None);
+            return Ok(Err(Failure::Time.to_string()));
         }
         let input = Job::Merge(source.into(), arguments.into()).encode();
         let result = self
             .run_javascript::<Option<String>>(Queue::Merges, input)
             .await?;
-        if result == Err(Failure::Time) {
-            self.0
-                .functions
-                .cache()
-                .timeouts
-                .insert(call, Instant::now());
-            return Ok(None);
-        }
+        let is_final = result != Err(Failure::Time);
         let merged = result
             .map(|json| json.map(Value::json))
             .map_err(|why| why.to_string());
-        self.0.functions.cache().insert(call, merged.clone());
-        Ok(Some(merged))
-    }
-}
-
-/// Treats a timeout like any other failure of the function, for the requests that diagnose or replace such a key.
-pub(crate) fn timeout_as_failure<T>(
-    result: Result<T, DataError>,
-    failure: fn(String) -> T,
-) -> Result<T, DataError> {
-    match result {
-        Err(DataError::MergeTimeout(_)) => Ok(failure(Failure::Time.to_string())),
-        other => other,
+        let mut cache = self.0.functions.cache();
+        if is_final {
+            cache.insert(call, merged.clone());
+        } else {
+            cache.timeouts.insert(call, Instant::now());
+        }
+        Ok(merged)
     }
 }
 

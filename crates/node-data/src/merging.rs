@@ -14,7 +14,6 @@ use atoll_core::view::{self, Lens};
 use atoll_core::{CollectionSpec, Key, UpdateDelete, merge, types};
 use atoll_store::query::{self, PageBounds, Slots};
 
-use super::functions::timeout_as_failure;
 use super::{Data, DataError, lens};
 
 /// What one page of a preview looks at.
@@ -82,9 +81,7 @@ impl Data {
                 };
                 let at = root.at(path.clone());
                 let merged = match seen.plan.as_ref().filter(|plan| plan.versions.len() > 1) {
-                    Some(plan) => {
-                        timeout_as_failure(self.merge_slot(&lens, &at, Some(plan)).await, Err)?
-                    }
+                    Some(plan) => self.merge_slot(&lens, &at, Some(plan)).await?,
                     None => Ok(None),
                 };
                 all.push(Merged {
@@ -153,8 +150,8 @@ impl Data {
         let mut differences = Vec::new();
         for (key, mut before) in keys {
             let mut after = before.clone();
-            timeout_as_failure(self.merge(&old, &key, &mut before).await, Some)?;
-            let failure = timeout_as_failure(self.merge(&new, &key, &mut after).await, Some)?;
+            self.merge(&old, &key, &mut before).await?;
+            let failure = self.merge(&new, &key, &mut after).await?;
             if failure.is_some() || types::answer(&old, &before) != types::answer(&new, &after) {
                 differences.push(Difference {
                     before: show(&old, &key, &before),

@@ -353,9 +353,7 @@ fn encode_error(error: &DataError) -> ErrorPb {
             encode_write_error(&WriteError::Overloaded)
         }
         DataError::Memory(error) => encode_rejection(&Rejection::TooLarge(error.to_string())),
-        DataError::FunctionsBusy | DataError::MergeTimeout(_) => {
-            encode_write_error(&WriteError::Overloaded)
-        }
+        DataError::FunctionsBusy => encode_write_error(&WriteError::Overloaded),
         // Errors of reads: a commit does not end in them.
         DataError::UnknownCollection(_)
         | DataError::NoDatabase

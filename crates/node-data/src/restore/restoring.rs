@@ -19,7 +19,6 @@ use super::reverting::{self, Change, Newer, Shown};
 use super::scratch::Scratch;
 use super::writing_back::{KeyWrite, WritingBack};
 use crate::Data;
-use crate::functions::timeout_as_failure;
 use atoll_node_region::backup::jobs::{Failure, Kind, Progress};
 
 /// Keys of each side that are compared at once. What differs among them is one write.
@@ -362,13 +361,8 @@ impl Restore {
                 Box::pin(self.restore_text(past, collection, key, is_newer, writing)).await?;
                 continue;
             }
-            let merged = self.data.merge(&then, &key, &mut old).await;
-            if let Err(error @ crate::DataError::MergeTimeout(_)) = &merged {
-                writing.count(collection, &key, Err(error.to_string()));
-                continue;
-            }
-            merged?;
-            timeout_as_failure(self.data.merge(&now, &key, &mut live).await, Some)?;
+            self.data.merge(&then, &key, &mut old).await?;
+            self.data.merge(&now, &key, &mut live).await?;
             let (old, live) = (Shown::of(&then, old), Shown::of(&now, live));
             let Some(change) = reverting::decide(old.as_ref(), live.as_ref()) else {
                 continue;

@@ -52,10 +52,7 @@ async fn edits_of_different_lines_both_stand() {
 const FAILURES: [(&str, &str); 6] = [
     ("for (;;) {}", "steps"),
     ("'x'.repeat(1e9)", "memory"),
-    (
-        "'a'.repeat(3e6).indexOf('a'.repeat(15e5) + 'b')",
-        "overwrite",
-    ),
+    ("'a'.repeat(3e6).indexOf('a'.repeat(15e5) + 'b')", "2s"),
     ("(function again() { again() })()", "stack"),
     ("Math.random()", "Math.random"),
     ("Date.now()", "Date"),
@@ -116,13 +113,10 @@ async fn a_function_that_fails_is_named_and_the_other_policy_is_shown() {
     let alone = other_reads(&store, tokio::time::sleep(Duration::from_secs(1))).await;
     let beside = other_reads(&store, async {
         for (key, (_, named)) in keys.zip(FAILURES.iter().cycle()) {
-            // A timeout depends on the machine, so it selects no value.
-            let expected = match *named {
-                "overwrite" => "503",
-                _ => r#"200 {"a":"later"} atoll-merge-failed="#,
-            };
             store
-                .play(&format!("ap GET pages/keys/{key} => {expected} {named}"))
+                .play(&format!(
+                    r#"ap GET pages/keys/{key} => 200 {{"a":"later"}} atoll-merge-failed= {named}"#
+                ))
                 .await;
         }
     })
@@ -130,9 +124,6 @@ async fn a_function_that_fails_is_named_and_the_other_policy_is_shown() {
     println!("p99 of other reads: {alone:?} alone, {beside:?} beside failing functions");
     store
         .play("ap GET /v1/conflicts => 200 merge-failed Math.random\n ap GET /metrics => 200 atoll_merge_failures_total")
-        .await;
-    store
-        .play("ap PUT pages/keys/2 {\"a\":7}\n ap GET pages/keys/2 => 200 {\"a\":7}")
         .await;
 }
 
