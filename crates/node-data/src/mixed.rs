@@ -51,6 +51,16 @@ impl Trial<'_> {
         Ok(reply)
     }
 
+    /// Like [`Trial::run`], but a successful call joins the writes even without an effect, so that apply's observers see it.
+    pub fn run_observed(&mut self, call: Call) -> Outcome<Reply> {
+        let count = self.writes.len();
+        let reply = self.run(call.clone())?;
+        if self.writes.len() == count && !matches!(reply, Reply::Error(_)) {
+            self.writes.push(call);
+        }
+        Ok(reply)
+    }
+
     /// See [`Draft::resolve_last_ids`].
     pub fn resolve_last_ids(&mut self, call: &Call) -> Outcome<Call> {
         self.draft.resolve_last_ids(call)

@@ -31,6 +31,8 @@ pub(crate) struct Connection {
     pub(crate) socket: Socket,
     pub(crate) transaction: Transaction,
     pub(crate) subscriptions: Option<Box<Subscriptions>>,
+    /// The start of the first command that timed out waiting for the session.
+    pub(crate) lagging_since: Option<Instant>,
     parser: Parser,
     share: Share,
     /// Of the commands that are being answered.
@@ -52,6 +54,7 @@ impl Connection {
             socket: Socket::new(guest.stream, Arc::clone(&redis.statistics.traffic)),
             transaction: Transaction::default(),
             subscriptions: None,
+            lagging_since: None,
             parser: Parser::default(),
             group_bytes: 0,
         };
@@ -220,6 +223,7 @@ impl Connection {
         answer: Answer<Bytes>,
     ) -> Answer<()> {
         let answer = answer.and_then(|reply| self.admit_reply(command, reply));
+        let session = self.check_session(began, answer.as_ref().err());
         let reply = self.client.or_error(answer);
         self.client.note(command, began, reply.as_deref().ok());
         telemetry::record(
@@ -233,7 +237,7 @@ impl Connection {
             self.count_memory()?;
             self.socket.send().await?;
         }
-        Ok(())
+        session
     }
 
     pub(crate) fn say(&mut self, reply: &Reply) {

@@ -11,7 +11,7 @@ use atoll_node_data::{DataError, WriteError};
 pub(crate) const NEEDS_TLS: &str =
     "-ERR this port requires TLS; use rediss:// instead of redis://, or run redis-cli --tls\r\n";
 pub(crate) const SYNTAX: &str = "ERR syntax error";
-const SESSION_LAGS: &str =
+pub(crate) const SESSION_LAGS: &str =
     "TRYAGAIN this connection's writes have not replicated to this region yet";
 
 /// Commands of Redis that are not served, and the way out.

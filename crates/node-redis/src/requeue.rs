@@ -173,6 +173,11 @@ impl Client {
 }
 
 impl Requeue {
+    /// Whether a call could remove the elements of a pending pop, had they stayed.
+    pub(crate) fn may_cancel(&self, scope: &Scope, call: &Call) -> bool {
+        call.writes() && !is_pop(call) && locked(&self.pending).is_affected_by(scope, call)
+    }
+
     fn confirm(&self, id: u64, is_global: bool) {
         locked(&self.pending).remove(id);
         let mut outcomes = locked(&self.outcomes);

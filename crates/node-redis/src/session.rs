@@ -16,12 +16,14 @@ use crate::blocking::deadline;
 use crate::client::Client;
 use crate::connection::Connection;
 use crate::popped::is_pop;
-use crate::refusals::{self, Answer};
+use crate::refusals::{self, Answer, Refused};
 
 /// How long a command waits for its session, and one request of `WAIT` for other regions.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// After this, the client must assume that it has no lock.
 const GRANT_TIMEOUT: Duration = Duration::from_secs(20);
+/// How long the commands of a connection may fail because of its session.
+const LAG_MAX: Duration = Duration::from_secs(10);
 const RETRY_AFTER: Duration = Duration::from_millis(50);
 
 /// A region that covers this vector has a write, and everything that the write has read.
@@ -76,6 +78,23 @@ impl Client {
 }
 
 impl Connection {
+    /// Closes a connection whose writes do not arrive. A failed home region would otherwise block it for all keys, indefinitely.
+    pub(crate) fn check_session(
+        &mut self,
+        began: Instant,
+        refused: Option<&Refused>,
+    ) -> Answer<()> {
+        let Client { data, session, .. } = &self.client;
+        self.lagging_since
+            .take_if(|_| data.applied().covers_all(session));
+        if matches!(refused, Some(Refused::Error(error)) if error == refusals::SESSION_LAGS)
+            && self.lagging_since.get_or_insert(began).elapsed() >= LAG_MAX
+        {
+            return Err(Refused::Close);
+        }
+        Ok(())
+    }
+
     /// Counts the other reachable regions that cover the session, or without one, all that this region has.
     pub(crate) async fn wait(&mut self, call: &Call) -> Answer<Reply> {
         let others = usize::try_from(refusals::integer(&call.arguments[0])?).unwrap_or(0);

@@ -21,11 +21,11 @@ const EU = ["eu", "eu-1", "eu-2"];
 const US = ["us", "us-1", "us-2"];
 /** The declaration for job queues in docs/redis.md. */
 const AT_HOME = [{ name: "cache", type: "Mixed", writes: { at: "Home", home: { by: "Key", regions: ["eu"] } } }];
-// The manual also asks for this setting, which the nodes inherit.
-process.env.ATOLL_REDIS_RETRY_ERROR = "LOADING";
 
 /** @param {import("node:test").TestContext} t @param {string[]} names @param {object} [settings] */
 async function start(t, names, settings) {
+  // The nodes inherit this setting, which belongs to the declaration.
+  process.env.ATOLL_REDIS_RETRY_ERROR = settings?.collections === AT_HOME ? "LOADING" : "";
   const store = await nodes(names, settings);
   t.after(() => store.stop());
   return { store, url: (/** @type {string} */ node) => `redis://127.0.0.1:${store.ports[node]}` };

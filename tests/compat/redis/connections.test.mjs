@@ -59,18 +59,19 @@ test("a job returns to its queue if the home region's response is lost", async (
 
 test("a lost pop respects later removals, and restores the TTL", async (t) => {
   const { network, eu, us } = await regions(t);
-  await eu.pipeline(["rpush kept a", "expireat kept 9000000000", "rpush deleted a b", "rpush emptied a", "zadd cancelled 1 a"]);
+  await eu.pipeline(["rpush kept a", "expireat kept 9000000000", "rpush deleted a b", "rpush emptied a", "rpush trimmed a", "rpush scripted a", "zadd cancelled 1 a"]);
   await us("del none");
   network.drops = true;
-  const replies = us.pipeline(["lpop kept", "lpop deleted", "incr other", "lpop emptied", "zpopmin cancelled"]);
+  const replies = us.pipeline(["lpop kept", "lpop deleted", "incr other", "lpop emptied", "lpop trimmed", "lpop scripted", "zpopmin cancelled"]);
   await until("the pops have committed", async () => (await eu("exists cancelled")) === 0);
-  assert.deepEqual(await eu.pipeline(["del deleted emptied", "zrem cancelled a"]), [1, 0]);
+  assert.deepEqual(await eu.pipeline(["del deleted emptied", "zrem cancelled a", "ltrim trimmed 1 0"]), [1, 0, "+OK"]);
+  assert.equal(await eu("eval", "return redis.call('del', KEYS[1])", 1, "scripted"), 0);
   for (const socket of network.sockets) socket.destroy();
   network.drops = false;
   assert.equal((await replies)[0], CLOSED);
   // The first pop is undone last.
   await until("the job is back", async () => (await eu("expiretime kept")) === 9e9);
-  assert.equal(await eu("exists deleted emptied cancelled"), 0);
+  assert.equal(await eu("exists deleted emptied trimmed scripted cancelled"), 0);
 });
 
 test("a new leader requeues a pop of the old leader", async (t) => {
@@ -110,6 +111,17 @@ test("only the connection that has seen newer data waits for a lagging region", 
   assert.equal(await (await store.client("us"))("hget order state"), null);
   await store.link("eu", "us", "resume");
   assert.equal(await read, "paid");
+});
+
+test("a connection closes if its writes stay in a failed home region", async (t) => {
+  const { store, us } = await regions(t, { failoverAfter: "60s" });
+  await store.link("eu", "us", "pause");
+  assert.equal(await us("set order paid"), "+OK");
+  await store.kill("eu");
+  assert.match(await us("get order"), /^-TRYAGAIN/);
+  assert.match(await us("get order"), /^-TRYAGAIN|closed/);
+  assert.equal(await us("ping"), CLOSED);
+  assert.equal(await (await store.client("us"))("get other"), null);
 });
 
 test("during a partition, WAIT counts no region, and a pop gets the configured error", async (t) => {

@@ -23,6 +23,10 @@ use crate::{Redis, locked, probes};
 
 const BYTES_MAX: usize = 16 << 20;
 const OVERHEAD_BYTES: usize = 768;
+/// These commands never cancel a pop.
+const ADDITIONS: [&str; 9] = [
+    "linsert", "lpush", "lpushx", "lset", "rpush", "rpushx", "sadd", "zadd", "zincrby",
+];
 
 #[derive(Default)]
 pub(super) struct Pending {
@@ -84,6 +88,14 @@ impl ApplyObserver for Redis {
 impl Pending {
     pub(super) fn get(&self, id: u64) -> Option<Pop> {
         self.by_id.get(&id).map(|record| record.pop.clone())
+    }
+
+    pub(super) fn is_affected_by(&self, scope: &Scope, write: &Call) -> bool {
+        let mut roots = write.keys().flat_map(|name| scope.locate(name));
+        !self.by_id.is_empty()
+            && !ADDITIONS.contains(&write.command.name)
+            && (write.command.name == "flushdb"
+                || roots.any(|root| self.by_key.contains_key(&root)))
     }
 
     /// Returns whether the pop is known.
@@ -193,8 +205,7 @@ impl Pending {
             return self.clear(&scope.database);
         }
         let elements = match call.command.name {
-            "linsert" | "lpush" | "lpushx" | "lset" | "rpush" | "rpushx" | "sadd" | "zadd"
-            | "zincrby" => return,
+            name if ADDITIONS.contains(&name) => return,
             "srem" | "zrem" => call.arguments.get(1..),
             "lrem" | "smove" => call.arguments.get(2..),
             _ => None,

@@ -232,6 +232,14 @@ impl Attempt<'_> {
             _ if call.stream_timeout().is_some() => Ok(Reply::Error(
                 "ERR xread command is not allowed with BLOCK option from scripts".into(),
             )),
+            _ if self
+                .client
+                .redis
+                .requeue
+                .may_cancel(&self.batch.scope, &call) =>
+            {
+                self.trial.run_observed(call)
+            }
             _ => self.trial.run(call),
         })
     }
