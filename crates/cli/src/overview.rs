@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use atoll_api::diagnosis;
-use atoll_api::http::{Overview, PendingPod, Reason, RegionOverview};
+use atoll_api::http::{Overview, PendingPod, Reason, RegionOverview, fault};
 use atoll_client::{Client, ClientError};
 use futures_util::future;
 
@@ -32,6 +32,7 @@ pub(crate) async fn ask(places: &[Place], pending: &[PendingPod]) -> Overview {
     if should_wait && future::select_ok(waits).await.is_ok() {
         answers = future::join_all(places.iter().map(ask_one)).await;
     }
+    Box::pin(wait_for_slow_links(places, &mut answers)).await;
     let views = places.iter().zip(answers).map(|(place, answer)| {
         answer.unwrap_or_else(|error| {
             of_one(RegionOverview {
@@ -47,6 +48,30 @@ pub(crate) async fn ask(places: &[Place], pending: &[PendingPod]) -> Overview {
         &Vec::from_iter(places.iter().map(Place::name)),
         pending,
     )
+}
+
+/// Asks again if a region's response was still arriving, and no other server has it.
+async fn wait_for_slow_links(places: &[Place], answers: &mut [Result<Overview, ClientError>]) {
+    let Some(index) = first_delayed(answers) else {
+        return;
+    };
+    let client = places[index].client.without_waiting();
+    if let Ok(overview) = client.patient_overview().await {
+        answers[index] = Ok(overview);
+    }
+}
+
+fn first_delayed(answers: &[Result<Overview, ClientError>]) -> Option<usize> {
+    let is_delayed = |region: &RegionOverview| {
+        let mut all = answers.iter().flatten().flat_map(|view| &view.regions);
+        region.fault.as_deref() == Some(fault::SLOW_LINK)
+            && !all.any(|other| other.region == region.region && other.error.is_none())
+    };
+    answers.iter().position(|answer| {
+        answer
+            .as_ref()
+            .is_ok_and(|view| view.regions.iter().any(is_delayed))
+    })
 }
 
 async fn ask_one(place: &Place) -> Result<Overview, ClientError> {

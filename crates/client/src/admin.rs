@@ -53,6 +53,21 @@ impl Client {
     /// [`ClientError`]; [`Reason::NotFound`](atoll_api::http::Reason::NotFound) of a server that does not know this yet.
     pub async fn overview(&self) -> Result<Overview, ClientError> {
         let request = Request::new(Method::GET, self.address(&["v1", "overview"])?);
+        self.read_overview(request).await
+    }
+
+    /// Like [`Client::overview`], but the server waits up to a minute for regions behind slow links.
+    ///
+    /// # Errors
+    /// [`ClientError`]. Servers before 0.4.0 reject the request.
+    pub async fn patient_overview(&self) -> Result<Overview, ClientError> {
+        let request = Request::new(Method::GET, self.address(&["v1", "overview"])?)
+            .query("waitForSlowLinks", Some("true"))
+            .patience(Some(std::time::Duration::from_secs(60)));
+        self.read_overview(request).await
+    }
+
+    async fn read_overview(&self, request: Request) -> Result<Overview, ClientError> {
         let (mut overview, unknown) =
             self.decode::<Overview, IgnoredAny>(&self.ask(request).await?)?;
         for (index, region) in overview.regions.iter_mut().enumerate() {

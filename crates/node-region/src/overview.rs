@@ -2,6 +2,7 @@
 //! know. What is wrong with it is decided by [`atoll_api::diagnosis`].
 
 pub(crate) mod joining;
+mod patience;
 mod probe;
 
 use std::sync::{Arc, PoisonError};
@@ -19,6 +20,7 @@ use atoll_client::{ClientError, NodeClient};
 use atoll_core::RegionName;
 
 pub use self::joining::lacks_collections;
+use self::patience::{Patience, marking_slow};
 use self::probe::{is_link_up, probe};
 use crate::node::LocalRegion;
 use crate::peers::board::Link;
@@ -29,21 +31,36 @@ const FRESH_FOR: Duration = Duration::from_secs(1);
 /// For how the nodes are; then for links and nodes, which their leader knows.
 const STATUS_WITHIN: Duration = Duration::from_millis(1_200);
 const REST_WITHIN: Duration = Duration::from_millis(700);
-/// An overview has a deadline of its own, so progress extends its requests only this far.
+/// The default overview has a deadline, so progress extends its requests only this far.
 const EXTENDED_UP_TO: Duration = Duration::from_millis(3_000);
 const RELAYED_WITHIN: Duration = Duration::from_millis(1_400);
 
 impl LocalRegion {
     /// All regions as they are now, and what is wrong.
     pub async fn overview(&self) -> Arc<Overview> {
-        let mut last = self.asking.last.lock().await;
+        self.survey(Patience::Brief).await
+    }
+
+    /// Like [`LocalRegion::overview`], but waits for responses that are arriving over a slow link.
+    pub async fn patient_overview(&self) -> Arc<Overview> {
+        self.survey(Patience::Long).await
+    }
+
+    async fn survey(&self, patience: Patience) -> Arc<Overview> {
+        let cache = match patience {
+            Patience::Brief => &self.asking.last,
+            Patience::Long => &self.asking.last_patient,
+        };
+        let mut last = cache.lock().await;
         if let Some((at, overview)) = &*last
             && at.elapsed() < FRESH_FOR
         {
             return Arc::clone(overview);
         }
         let regions = self.regions_to_ask();
-        let asked = regions.iter().map(|region| ask_by_any_route(self, region));
+        let asked = regions
+            .iter()
+            .map(|region| marking_slow(Box::pin(ask_by_any_route(self, region, patience))));
         let (regions, failing): (_, Vec<_>) = future::join_all(asked).await.into_iter().unzip();
         let mut overview = Overview {
             regions,
@@ -62,12 +79,12 @@ impl LocalRegion {
     }
 
     /// With the chores that keep failing there.
-    async fn ask(&self, region: &RegionName) -> (RegionOverview, Vec<Finding>) {
+    async fn ask(&self, region: &RegionName, patience: Patience) -> (RegionOverview, Vec<Finding>) {
         let is_own = *region == self.raft.identity.region;
         let addresses = other_nodes(self, region);
         let client = self.client_to(region);
-        let until = Some(Instant::now() + EXTENDED_UP_TO);
-        let ask = |within| statuses(&client, &addresses, within, until);
+        let until = Some(Instant::now() + patience.total_max(EXTENDED_UP_TO));
+        let ask = |within| statuses(&client, &addresses, patience.stall_max(within), until);
         let (mut answers, is_unresponsive) =
             Box::pin(probe(ask, || is_link_up(self, region))).await;
         if is_own {
@@ -109,9 +126,10 @@ impl LocalRegion {
             put_nodes(&mut asked.0, self.node_list());
             return (asked.0, failing);
         }
+        let within = patience.stall_max(REST_WITHIN);
         let (links, nodes) = future::join(
-            fetch_until::<LinkList>(&client, &server, "/v1/links", REST_WITHIN, until),
-            fetch_until::<NodeList>(&client, &server, "/v1/nodes", REST_WITHIN, until),
+            fetch_until::<LinkList>(&client, &server, "/v1/links", within, until),
+            fetch_until::<NodeList>(&client, &server, "/v1/nodes", within, until),
         )
         .await;
         asked.take(links, |region, list| region.links = list.links);
@@ -157,21 +175,27 @@ pub async fn node_statuses(
 async fn ask_by_any_route(
     node: &LocalRegion,
     region: &RegionName,
+    patience: Patience,
 ) -> (RegionOverview, Vec<Finding>) {
-    let direct = Box::pin(node.ask(region)).await;
+    let direct = Box::pin(node.ask(region, patience)).await;
     let is_unreachable = direct.0.status.is_none() && direct.0.fault.is_none();
     if !is_unreachable || node.members.is_away(region) || node.board.link_from(region) == Link::Up {
         return direct;
     }
-    let relayed = node.relay.overview(region, RELAYED_WITHIN).await;
-    relayed
+    let relayed = node
+        .relay
+        .overview(region, patience.stall_max(RELAYED_WITHIN));
+    tokio::time::timeout(patience.total_max(RELAYED_WITHIN), relayed)
+        .await
+        .ok()
+        .flatten()
         .and_then(|body| serde_json::from_slice(&body).ok())
         .unwrap_or(direct)
 }
 
 /// This region's part of the overview, for a region that asks through a relay.
 pub async fn encode_own(node: &LocalRegion) -> Option<Bytes> {
-    let own = node.ask(&node.raft.identity.region).await;
+    let own = node.ask(&node.raft.identity.region, Patience::Brief).await;
     serde_json::to_vec(&own).ok().map(Bytes::from)
 }
 

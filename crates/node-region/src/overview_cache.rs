@@ -14,6 +14,8 @@ use atoll_core::RegionName;
 #[derive(Default)]
 pub(crate) struct Asking {
     pub(crate) last: tokio::sync::Mutex<Option<(Instant, Arc<Overview>)>>,
+    /// Has its own lock, so that a long wait delays no ordinary overview.
+    pub(crate) last_patient: tokio::sync::Mutex<Option<(Instant, Arc<Overview>)>>,
     pub(crate) regions: Mutex<BTreeMap<RegionName, NodeClient>>,
     pub(crate) learning: Learning,
 }

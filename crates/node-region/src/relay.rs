@@ -129,7 +129,7 @@ impl Relay {
             self.start_search(target);
         }
         let read = self.read(target, Payload::Overview, within);
-        timeout(within, read).await.ok()?
+        progress::timeout(within, read).await.ok()?
     }
 
     /// Checks that a call has passed only through members. `certified` is the region in the sender's certificate, and overrides the

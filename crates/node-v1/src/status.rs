@@ -33,9 +33,19 @@ pub(crate) async fn status(http: V1, request: Request) -> Answer {
     reply::json(StatusCode::OK, &answer)
 }
 
+#[derive(Default, serde::Deserialize)]
+#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
+struct OverviewQuery {
+    wait_for_slow_links: bool,
+}
+
 pub(crate) async fn overview(http: V1, request: Request) -> Answer {
-    query::none(request.uri())?;
-    let whole = http.node().overview().await;
+    let options: OverviewQuery = query::read(request.uri())?;
+    let whole = if options.wait_for_slow_links {
+        http.node().patient_overview().await
+    } else {
+        http.node().overview().await
+    };
     let Some(rights) = bounds(&http)? else {
         return reply::json(StatusCode::OK, &*whole);
     };

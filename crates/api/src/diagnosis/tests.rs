@@ -202,6 +202,12 @@ fn a_slow_link_explains_its_lag_and_has_an_estimate() {
     assert_eq!(finding.name, "LinkTooSlow");
     assert_eq!(finding.explains[0].name, "LagAboveObjective");
     assert!(finding.evidence[1].ends_with("in about 5 minutes"));
+
+    let mut uninformed = overview.clone();
+    uninformed.findings.clear();
+    uninformed.findings = diagnose(&uninformed);
+    let combined = super::together(vec![uninformed, overview.clone()], &[], &[]);
+    assert_eq!(combined.findings, overview.findings);
 }
 
 #[test]

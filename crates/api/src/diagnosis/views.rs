@@ -24,6 +24,12 @@ pub fn together(views: Vec<Overview>, order: &[String], pending: &[PendingPod]) 
         }
         if whole.findings.is_empty() {
             whole.findings = view.findings;
+        } else {
+            // A slow link may keep its own finding from reaching the other regions in time.
+            let is_slow_link = |one: &Finding| one.name == Kind::LinkTooSlow.as_str();
+            whole
+                .findings
+                .extend(view.findings.into_iter().filter(is_slow_link));
         }
     }
     let place = |region: &RegionOverview| order.iter().position(|name| *name == region.region);

@@ -109,6 +109,8 @@ pub mod fault {
     pub const TWO_STORES: &str = "two-stores";
     /// The region keeps failing status requests, although the link from the region is up.
     pub const UNRESPONSIVE: &str = "unresponsive";
+    /// The region's response was still arriving. `GET /v1/overview?waitForSlowLinks=true` waits for it.
+    pub const SLOW_LINK: &str = "slow-link";
     /// An entry that cannot be read.
     pub const QUARANTINED: &str = "quarantined";
 }

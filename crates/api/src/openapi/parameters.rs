@@ -33,6 +33,12 @@ pub(crate) fn all() -> Value {
             "Also revoke the tokens that this token created, directly or indirectly.",
         ),
         (
+            "waitForSlowLinks",
+            "waitForSlowLinks",
+            flag(),
+            "Wait up to a minute for regions whose response is still arriving.",
+        ),
+        (
             "keepDeclared",
             "keepDeclared",
             flag(),

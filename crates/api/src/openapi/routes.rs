@@ -613,6 +613,7 @@ const OTHERS: &[Route] = &[
     Route {
         matter: Matter::State,
         answered_by: AnsweredBy::Any,
+        parameters: &["waitForSlowLinks"],
         answers: &[ok(
             "All regions, and findings in order of severity.",
             Content::Json("Overview"),

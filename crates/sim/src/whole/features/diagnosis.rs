@@ -1,7 +1,7 @@
 //! Health is reported truthfully: `doctor` names the failing region, and finds nothing in a healthy store.
 
 use atoll_api::diagnosis;
-use atoll_api::http::{Finding, Overview, RegionOverview};
+use atoll_api::http::{Finding, Overview, RegionOverview, fault};
 use atoll_core::VersionVector;
 use serde_json::json;
 
@@ -18,7 +18,11 @@ const ABOUT_DATA: [&str; 2] = ["ConstraintBroken", "ConflictRateJump"];
 
 /// What `atoll doctor` finds when given the address of one region.
 async fn doctor(world: &World, region: usize) -> Checked<Vec<Finding>> {
-    let response = Request::get("/v1/overview").send(world, region).await;
+    let mut response = Request::get("/v1/overview").send(world, region).await;
+    if response.body.contains(fault::SLOW_LINK) {
+        let patient = Request::get("/v1/overview?waitForSlowLinks=true").timeout_ms(60_000);
+        response = patient.send(world, region).await;
+    }
     let name = REGIONS[region].to_owned();
     let view = if response.is_success() {
         serde_json::from_str(&response.body).map_err(Violation::broken)?
