@@ -56,8 +56,7 @@ def compare(run: Run) -> Figures:
     pair.prepare_join()
     yield from replicate("Join", pair.join, last_key)
     pair.finish_join()
-    yield from traffic.idle(network)
-    yield from traffic.small_writes(network, pair.write)
+    yield from traffic.measure(network, "2 regions", 2, pair.write)
     pair.pause()
     yield from replicate("Catch-up", pair.resume, load(pair, "backlog", size))
     for loss in (0, 0.01):

@@ -84,17 +84,28 @@ def duplicates(run: Run) -> Figures:
     yield "4 MB backlog at 2 Mbit/s: copies received", (uplink.payload_bytes - before) / sum(map(len, backlog.values()))
 
 
-def idle(regions: int, run: Run) -> Figures:
-    network, nodes = start(run, [f"r{number}" for number in range(regions)])
-    yield from traffic.idle(network)
+def diagnosis(run: Run) -> Figures:
+    """Only `eu` knows that its link is too slow, and its status queues behind the backlog for `ap`."""
+    network, nodes = start(run, TWO)
+    network.shape("ap", 0.032, queue_seconds=2)
+    for node in nodes.values():
+        for key, value in blobs(100, 5_000).items():
+            node.put(f"{node.name}-{key}", value).json()
+    time.sleep(30)
+    report = network.directory / "doctor.log"
+    nodes["ap"].host.spawn([run.binary, "doctor", "--server", nodes["ap"].url], report).wait(120)
+    found = sum(f"from {source} to {target} is up, but too slow" in report.read_text() for source, target in (TWO, TWO[::-1]))
+    yield "Two full links at 32 kbit/s: links that atoll doctor reports as too slow", found
+
+
+def overhead(shape: str, regions: int, run: Run) -> Figures:
+    topology, links = ("Ring", regions) if shape == "ring" else ("AllToAll", regions * (regions - 1))
+    network, nodes = start(run, [f"r{number}" for number in range(regions)], topology=topology)
+    title = f"{shape.capitalize()} of {regions}"
+    yield from traffic.measure(network, title, links, lambda key, value: nodes["r0"].put(key, value).json())
+    time.sleep(2)
     network.shape("r0", loss=1)
-    yield f"Idle, {regions} regions: detecting a partition, s", time_until(lambda: is_partitioned(nodes["r0"]), PATIENCE_SECONDS)
-
-
-def writes(run: Run) -> Figures:
-    network, nodes = start(run, THREE)
-    time.sleep(traffic.SETTLE_SECONDS)
-    yield from traffic.small_writes(network, lambda key, value: nodes["eu"].put(key, value).json())
+    yield f"{title}: detecting a partition, s", time_until(lambda: is_partitioned(nodes["r0"]), PATIENCE_SECONDS)
 
 
 SCENARIOS: dict[str, Callable[[Run], Figures]] = {
@@ -104,13 +115,16 @@ SCENARIOS: dict[str, Callable[[Run], Figures]] = {
     "home": home,
     "slow-leader": slow_leader,
     "duplicates": duplicates,
-    "writes": writes,
-    **{f"idle-{regions}": partial(idle, regions) for regions in (3, 7, 16)},
+    "diagnosis": diagnosis,
+    **{f"{shape}-{regions}": partial(overhead, shape, regions) for shape in ("mesh", "ring") for regions in (3, 7, 16)},
 }
 
 
-def start(run: Run, regions: Sequence[str], placement: Mapping[str, object] | None = None) -> tuple[Network, dict[str, Node]]:
+def start(
+    run: Run, regions: Sequence[str], placement: Mapping[str, object] | None = None, topology: str = "AllToAll"
+) -> tuple[Network, dict[str, Node]]:
     store = Store(Network(run.resources, run.data, regions), run.binary, regions, placement)
+    store.topology = topology
     store.start()
     return store.network, store.nodes
 

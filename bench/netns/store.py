@@ -21,10 +21,11 @@ FAILOVER_SECONDS = 5  # the default of a GeoStore
 
 
 class Store:
-    """A mesh with the collection `pages`. With `writes`, the collection `orders` has that setting."""
+    """A store with the collection `pages`. With `writes`, the collection `orders` has that setting."""
 
     def __init__(self, network: Network, binary: Path, regions: Sequence[str], writes: Mapping[str, object] | None = None) -> None:
         self.network, self.binary, self.regions = network, binary, list(regions)
+        self.topology = "AllToAll"
         self.collections: list[dict[str, object]] = [{"name": "pages", "type": "Register"}]
         if writes:
             self.collections.append({"name": "orders", "type": "Register", "writes": writes})
@@ -46,7 +47,7 @@ class Store:
     def declare(self, region: str) -> None:
         """Adds a region to the topology, without starting it."""
         self.regions.append(region)
-        topology = {"type": "AllToAll", "failoverAfter": f"{FAILOVER_SECONDS}s"}
+        topology = {"type": self.topology, "failoverAfter": f"{FAILOVER_SECONDS}s"}
         spec = {"topology": topology, "regions": [{"name": name} for name in self.regions]}
         file, first = self.network.directory / "store.json", self.nodes[self.regions[0]]
         file.write_text(json.dumps({"apiVersion": "atoll.dev/v1alpha1", "kind": "GeoStore", "metadata": {"name": "bench"}, "spec": spec}))
@@ -92,7 +93,7 @@ class Node:
             "listen": f"0.0.0.0:{self._port}",
             "data": str(self.data),
             "peers": [{"region": name, "endpoint": store.nodes[name].url} for name in store.regions if name != self._region],
-            "topology": {"type": "AllToAll", "regions": store.regions},
+            "topology": {"type": store.topology, "regions": store.regions},
             "failoverAfter": f"{FAILOVER_SECONDS}s",
             "collections": store.collections,
         }

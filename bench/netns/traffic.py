@@ -5,38 +5,48 @@ import random
 import time
 from collections.abc import Callable
 
-from .measure import Figures, ticks
+from .measure import BenchmarkError, Figures
 from .network import Network
 
 SETTLE_SECONDS = 8
 # Covers two of PostgreSQL's status intervals.
 IDLE_SECONDS = 20
 RECORD_BYTES = 219
+WRITES_PER_SECOND, WARM_UP_WRITES, WRITES = 10, 40, 100
+LAYERS = ("TCP payload", "IP traffic")
 MONTH_SECONDS = 30 * 86400
 
 
-def idle(network: Network) -> Figures:
-    regions = len(network.hosts)
-    links = regions * (regions - 1)
+def measure(network: Network, title: str, links: int, write: Callable[[str, object], object]) -> Figures:
+    """Counts all traffic in all directions."""
     time.sleep(SETTLE_SECONDS)
-    before = network.traffic()
-    time.sleep(IDLE_SECONDS)
-    payload, packets = ((end - start) / IDLE_SECONDS for start, end in zip(before, network.traffic(), strict=True))
-    yield f"Idle, {regions} regions: TCP payload per link, B/s", payload / links
-    yield f"Idle, {regions} regions: IP traffic per link, B/s", packets / links
-    yield f"Idle, {regions} regions: total IP traffic, GB per month", packets * MONTH_SECONDS / 1e9
+    idle = rates(network, lambda: time.sleep(IDLE_SECONDS))
+    for layer, rate in zip(LAYERS, idle, strict=True):
+        yield f"{title}, idle: {layer} per link, B/s", rate / links
+    yield f"{title}, idle: total IP traffic, GB per month", idle[-1] * MONTH_SECONDS / 1e9
+
+    def load(numbers: range) -> None:
+        start = time.monotonic()
+        for count, number in enumerate(numbers, 1):
+            write(f"record-{number}", record(number))
+            time.sleep(max(0, start + count / WRITES_PER_SECOND - time.monotonic()))
+        if time.monotonic() - start > 1.05 * len(numbers) / WRITES_PER_SECOND:
+            raise BenchmarkError(f"the machine is too busy for {WRITES_PER_SECOND} writes per second")
+
+    load(range(WARM_UP_WRITES))
+    busy = rates(network, lambda: load(range(WARM_UP_WRITES, WARM_UP_WRITES + WRITES)))
+    title += f", {WRITES_PER_SECOND} writes/s of {RECORD_BYTES} B"
+    copies = WRITES_PER_SECOND * (len(network.hosts) - 1)
+    for layer, rate in zip(LAYERS, busy, strict=True):
+        yield f"{title}: {layer} per write and receiver, B", rate / copies
+    yield f"{title}: IP traffic above idle per write and receiver, B", (busy[-1] - idle[-1]) / copies
 
 
-def small_writes(network: Network, write: Callable[[str, object], object]) -> Figures:
-    """Counts all traffic in all directions, including heartbeats."""
-    before, writes = network.traffic(), 0
-    for writes, _ in enumerate(ticks(10, 0.1), 1):
-        write(f"record-{writes}", record(writes))
-    time.sleep(0.3)
-    regions = len(network.hosts)
-    for layer, start, end in zip(("TCP payload", "IP traffic"), before, network.traffic(), strict=True):
-        title = f"10 writes/s of {RECORD_BYTES} B, {regions} regions: {layer} per write and receiver, B"
-        yield title, (end - start) / writes / (regions - 1)
+def rates(network: Network, work: Callable[[], None]) -> list[float]:
+    """Bytes per second, for each of `LAYERS`."""
+    before, start = network.traffic(), time.monotonic()
+    work()
+    return [(last - first) / (time.monotonic() - start) for first, last in zip(before, network.traffic(), strict=True)]
 
 
 def record(seed: int) -> dict[str, object]:
