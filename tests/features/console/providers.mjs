@@ -1,4 +1,4 @@
-// OIDC providers on loopback. Each has the client `console`, and the person `kim` with the group `staff`.
+// OIDC providers on loopback. Each has the client `console`, and the person `kim` with the group `staff` and the realm role `reader`.
 import { spawn } from "node:child_process";
 import { generateKeyPairSync, randomUUID } from "node:crypto";
 import { once } from "node:events";
@@ -29,11 +29,11 @@ export async function oidcProvider(test, redirectUri, secret) {
       jwks: { keys: [generateKeyPairSync("rsa", { modulusLength: 2048 }).privateKey.export({ format: "jwk" })] },
       cookies: { keys: [randomUUID()] },
       pkce: { required: () => true },
-      claims: { openid: ["sub"], profile: ["groups"] },
+      claims: { openid: ["sub"], profile: ["groups", "realm_access"] },
       conformIdTokenClaims: false,
       findAccount: (/** @type {unknown} */ _, /** @type {string} */ sub) => ({
         accountId: sub,
-        claims: () => ({ sub, groups: ["staff", ...Array.from({ length: 199 }, () => randomUUID())] }),
+        claims: () => ({ sub, realm_access: { roles: ["reader"] }, groups: ["staff", ...Array.from({ length: 199 }, () => randomUUID())] }),
       }),
     }).callback();
   let handle = withNewKey();
@@ -72,12 +72,14 @@ export async function keycloak(test, redirectUri, secret) {
   };
   await until("Keycloak has started", () => admin("GET", ""), 600);
   const groups = { name: "groups", protocol: "openid-connect", protocolMapper: "oidc-group-membership-mapper", config: { "claim.name": "groups", "full.path": "false", "id.token.claim": "true" } };
+  const roles = { name: "roles", protocol: "openid-connect", protocolMapper: "oidc-usermodel-realm-role-mapper", config: { "claim.name": "realm_access.roles", multivalued: "true", "id.token.claim": "true" } };
   await admin("POST", "", {
     realm: "company",
     enabled: true,
+    roles: { realm: [{ name: "reader" }] },
     groups: [{ name: "staff" }],
-    clients: [{ clientId: "console", publicClient: !secret, secret, redirectUris: [redirectUri], attributes: { "pkce.code.challenge.method": "S256" }, protocolMappers: [groups] }],
-    users: [{ username: "kim", enabled: true, email: "kim@example.org", firstName: "Kim", lastName: "Lee", groups: ["/staff"], credentials: [{ type: "password", value: PASSWORD }] }],
+    clients: [{ clientId: "console", publicClient: !secret, secret, redirectUris: [redirectUri], attributes: { "pkce.code.challenge.method": "S256" }, protocolMappers: [groups, roles] }],
+    users: [{ username: "kim", enabled: true, email: "kim@example.org", firstName: "Kim", lastName: "Lee", groups: ["/staff"], realmRoles: ["reader"], credentials: [{ type: "password", value: PASSWORD }] }],
   });
   return {
     url: `${base}/realms/company`,

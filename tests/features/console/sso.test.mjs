@@ -19,7 +19,7 @@ async function setUp(t, nodes, clientSecret) {
   const address = `${store.servers.eu}/console/`;
   const provider = await (process.env.KEYCLOAK_HOME ? keycloak : oidcProvider)(t, address, clientSecret);
   await store.call("PUT", "eu", "/v1/access/issuers/company", { url: provider.url, audience: "console", sso: { clientId: "console", clientSecretFile: clientSecret && "console", scopes: ["profile"] } });
-  await store.call("PUT", "eu", "/v1/access/users/staff", { permissions: [may("Read", "pages")], identities: [{ issuer: "company", claims: { groups: "staff" } }] });
+  await store.call("PUT", "eu", "/v1/access/users/staff", { permissions: [may("Read", "pages")], identities: [{ issuer: "company", claims: { groups: "staff", "realm_access.roles": "reader" } }] });
   await store.settle();
   const page = await visit(t, address);
 
