@@ -122,6 +122,10 @@ impl Actor {
         }))
     }
 
+    pub fn is_metered(&self) -> bool {
+        self.0.meter.is_some()
+    }
+
     pub(crate) fn meter(&self) -> Option<&Mutex<Vec<String>>> {
         self.0.meter.as_ref()
     }

@@ -72,6 +72,7 @@ impl Data {
     }
 
     async fn write_at_leader(&self, write: &Write) -> Result<WriteOutcome, DataError> {
+        self.check_write_rate(&write.request)?;
         let until = Instant::now() + LEADER_WITHIN;
         let mut may_stand = false;
         let error = loop {

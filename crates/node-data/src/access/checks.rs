@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use atoll_api::access::Administration;
+use atoll_api::http::Reason;
 use atoll_core::constraint::UniqueField;
 use atoll_core::intent::{Action, Intent, Refusal, Rejection};
 use atoll_core::permission::Verb;
@@ -122,6 +123,17 @@ impl Data {
                 refusal,
                 operation: (intents.len() > 1).then_some(place),
             })?;
+        }
+        Ok(())
+    }
+
+    /// Counts a write against the rate limits of its keys. The leader checks the permissions of a forwarded write, but no limits.
+    pub(crate) fn check_write_rate(&self, request: &Request) -> Result<(), DataError> {
+        if self.actor().is_metered()
+            && let Err(error) = self.check_write(request)
+            && error.reason() == Reason::TooManyRequests
+        {
+            return Err(error);
         }
         Ok(())
     }
