@@ -34,6 +34,11 @@ const CODEC_ZSTD: u32 = 1;
 const CARRIES_OWN: u32 = 1;
 const CARRIES_EVERYTHING: u32 = 2;
 
+/// Whether frames of this type are delta-encoded. Both ends must agree, so this is part of the format.
+pub(crate) fn is_periodic(kind: u8) -> bool {
+    matches!(kind, ACK | PING | HEARTBEAT | PONG)
+}
+
 pub(crate) fn pack_upstream(message: &Upstream) -> (u8, Vec<u8>) {
     match message {
         Upstream::Hello(hello) => (HELLO, pack_hello(hello)),

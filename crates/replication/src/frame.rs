@@ -109,6 +109,18 @@ pub(crate) fn wrap(kind: u8, payload: &[u8]) -> Bytes {
     out.freeze()
 }
 
+/// The type and payload of the frame at the start of `bytes`, if it is complete and valid.
+pub(crate) fn first(bytes: &[u8]) -> Option<(u8, &[u8])> {
+    let (header, rest) = bytes.split_at_checked(LINK_HEADER_BYTES)?;
+    let mut fields = &header[MAGIC.len()..];
+    let (version, kind) = (fields.get_u8(), fields.get_u8());
+    let payload = rest.get(..fields.get_u32_le() as usize)?;
+    let is_valid = header[..2] == MAGIC
+        && version == LINK_VERSION
+        && fields.get_u32_le() == crc32c::crc32c(payload);
+    is_valid.then_some((kind, payload))
+}
+
 /// Reads frames of one direction from chunks of any size.
 pub struct Decoder<M> {
     buffer: BytesMut,

@@ -7,6 +7,7 @@
 //! - The control stream is stateful, so every chunk must be sent, in order.
 
 mod compression;
+mod delta;
 mod window;
 
 use std::collections::VecDeque;
@@ -14,7 +15,8 @@ use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
-use self::compression::{BLOCK_BYTES_MAX, Compressor, Decompressor};
+use self::compression::{Compressor, Decompressor};
+use self::delta::{History, PLAIN_BYTES_MAX};
 use self::window::Window;
 use crate::frame::{self, BadLinkFrame, COMPRESS_FROM_BYTES, Decoder, LinkMessage};
 
@@ -47,6 +49,7 @@ const LIMITED_BATCH_FRAGMENTS: usize = 8;
 pub struct Sender {
     /// Present after the switch.
     compressor: Option<Compressor>,
+    history: History,
     /// The start of the next chunk.
     encoded: BytesMut,
     /// Frames for the control stream.
@@ -66,6 +69,7 @@ pub struct Sender {
 pub struct Receiver<M> {
     /// Present after the switch.
     decompressor: Option<Decompressor>,
+    history: History,
     records: BytesMut,
     control: Decoder<M>,
     /// Before the switch, this decodes all frames.
@@ -244,8 +248,9 @@ impl Sender {
 
     fn encode_control(&mut self) {
         if let Some(compressor) = &mut self.compressor {
-            for block in self.control.chunks(BLOCK_BYTES_MAX) {
-                put_record(&mut self.encoded, CONTROL, compressor.compress(block));
+            for plain in self.control.chunks(PLAIN_BYTES_MAX) {
+                let block = self.history.encode(plain);
+                put_record(&mut self.encoded, CONTROL, compressor.compress(&block));
             }
             self.control.clear();
         }
@@ -256,6 +261,7 @@ impl<M: LinkMessage> Default for Receiver<M> {
     fn default() -> Self {
         Receiver {
             decompressor: None,
+            history: History::default(),
             records: BytesMut::new(),
             control: Decoder::new(),
             batches: Decoder::new(),
@@ -297,7 +303,10 @@ impl<M: LinkMessage> Receiver<M> {
                 return Ok(None);
             };
             match kind {
-                CONTROL => self.control.push(decompressor.decompress(&payload)?),
+                CONTROL => {
+                    let plain = self.history.decode(decompressor.decompress(&payload)?)?;
+                    self.control.push(&plain);
+                }
                 FRAGMENT => self.batches.push(&payload),
                 MARK => return Ok(Some(Input::Signal(Signal::Mark))),
                 ECHO => return Ok(Some(Input::Signal(Signal::Echo))),

@@ -216,7 +216,7 @@ fn a_backlog_fills_the_path_and_heartbeats_overtake_it() {
 }
 
 #[test]
-fn an_idle_heartbeat_of_sixteen_regions_takes_at_most_150_bytes() {
+fn an_idle_heartbeat_of_sixteen_regions_takes_at_most_64_bytes() {
     let mut dice = Dice::new(1);
     let regions: Vec<(ReplicaId, RegionName)> = (0..16)
         .map(|number| {
@@ -263,5 +263,5 @@ fn an_idle_heartbeat_of_sixteen_regions_takes_at_most_150_bytes() {
         );
         sizes.push(sender.next_chunk(Duration::ZERO).unwrap().len());
     }
-    assert!(sizes[1..].iter().sum::<usize>() <= 150 * 100, "{sizes:?}");
+    assert!(sizes[1..].iter().sum::<usize>() <= 64 * 100, "{sizes:?}");
 }
