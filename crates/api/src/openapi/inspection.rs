@@ -291,7 +291,7 @@ pub(super) fn all() -> Vec<Shape> {
             "ResolutionPreview",
             vec![
                 ("items", list(&of("PlannedResolution"))),
-                ("skipped", list(&of("Skipped"))),
+                ("skipped", list(&super::settling::skipped())),
                 ("superseded", integer()),
                 ("restricted", flag()),
             ],

@@ -3,11 +3,15 @@
 use super::reference as of;
 use super::schema::{Shape, any, choice, flag, integer, list, object, text};
 
-pub(super) fn all() -> Vec<Shape> {
-    let skipped = object(
+/// Inlined, because a named schema would rename the class in generated clients.
+pub(super) fn skipped() -> serde_json::Value {
+    object(
         vec![("key", text()), ("reason", text())],
         vec![("field", text())],
-    );
+    )
+}
+
+pub(super) fn all() -> Vec<Shape> {
     let hot = list(&object(
         vec![("name", text()), ("conflicts", integer())],
         vec![],
@@ -58,7 +62,7 @@ pub(super) fn all() -> Vec<Shape> {
             vec![
                 ("settled", integer()),
                 ("places", list(&of("Place"))),
-                ("skipped", list(&skipped)),
+                ("skipped", list(&skipped())),
             ],
             vec![("next", text()), ("dot", text()), ("session", text())],
         ),
