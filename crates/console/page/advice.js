@@ -5,7 +5,7 @@ import { element, fill } from "./element.js";
 import { at, button, card, code, counted, later, muted, name, table } from "./parts.js";
 
 /** Analyzing a large ledger takes long, so the page starts with the newest rows. */
-const RECENT_ROWS = 2000;
+const RECENT_ROWS = 1000;
 
 /** @param {string} collection empty for all */
 export function advice(collection) {

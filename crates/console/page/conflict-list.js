@@ -26,13 +26,15 @@ const isWritable = (/** @type {string} */ collection) => prefixes("Write", colle
 export function conflictList(filter, { onOpen, onRows, onSelect, onBulk }) {
   const [list, foot] = [element("ul.conflict-list"), element("div.stack", { role: "status" })];
   const [known, selected] = [new Set(), /** @type {Set<Conflict>} */ (new Set())];
-  const regions = new Set(session.overview?.regions.map(({ region }) => region));
+  /** Those with a listed version, which are offered first. @type {Set<string>} */
+  const regions = new Set();
+  const allRegions = () => [...new Set([...[...regions].sort(), ...(session.overview?.regions.map(({ region }) => region) ?? [])])];
   const bulkTitle = () => `${filter.state === "resolved" ? "Override" : "Resolve"} ${selected.size > 0 ? counted(selected.size, "selected conflict") : "all matching conflicts"}`;
   const bulkFilters = () => {
     if (selected.size > 0) return batches([...selected], IDS_MAX).map(({ collection, rows }) => ({ collection, ids: rows.map(({ id }) => id).join() }));
     return filter.collection ? [filter] : collections().map(({ name }) => ({ ...filter, collection: name }));
   };
-  const bulkButton = Object.assign(button(`${bulkTitle()}…`, () => onBulk(bulkTitle(), bulkFilters(), [...regions].sort())), { hidden: true });
+  const bulkButton = Object.assign(button(`${bulkTitle()}…`, () => onBulk(bulkTitle(), bulkFilters(), allRegions())), { hidden: true });
 
   const add = (/** @type {Conflict} */ row) => {
     const { id, collection, key, field, kind, resolved } = row;

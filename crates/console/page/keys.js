@@ -10,7 +10,7 @@ import { prefixes } from "./session.js";
 const PAGE = 25;
 const DEFAULT_COLUMNS = 5;
 /** Empty pages are skipped for this long. After that, the user decides whether the scan continues. */
-const SCAN_MS = 400;
+const SCAN_MS = 200;
 
 /** @typedef {Item & KeySummary} Row */
 /** @typedef {{head: string, cell: (row: Row) => Child}} Column */

@@ -3,7 +3,7 @@ import { ask } from "./api.js";
 import { confirmAction } from "./confirm.js";
 import { element, fill } from "./element.js";
 import { changes, pretty, typed } from "./json.js";
-import { badge, button, card, choice, code, counted, editor, form, input, labelled, later, moment, muted, name, notify, pages, table } from "./parts.js";
+import { badge, button, card, choice, code, counted, editor, form, input, labelled, later, moment, muted, name, notify, pages, records, table } from "./parts.js";
 import { confirmUserRemoval, pendingRemovals } from "./removals.js";
 import { session } from "./session.js";
 
@@ -95,8 +95,8 @@ async function userCard(userName, onChange) {
   };
   const remove = async () => (await confirmUserRemoval(user, rights(user), identityTable(user))) && change("DELETE", "");
   const token = (/** @type {Token} */ { id, note, expiresAt, session: isSession }) =>
-    [id, isSession ? "Session" : name(note ?? ""), expiresAt ? moment(expiresAt) : "Never", button("Revoke", () => revoke(id, note))];
-  const showTokens = (/** @type {Token[]} */ all, /** @type {Child} */ made) => fill(tokens, all.length > 0 && table("Tokens", ["Token", "Note", "Expires", "Actions"], all.map(token)), made);
+    [name(id), isSession ? "Session" : name(note ?? ""), expiresAt ? moment(expiresAt) : "Never", button("Revoke", () => revoke(id, note))];
+  const showTokens = (/** @type {Token[]} */ all, /** @type {Child} */ made) => fill(tokens, all.length > 0 && records("Tokens", ["Token", "Note", "Expires", "Actions"], all.map(token)), made);
   const [note, life] = [input(), input({ placeholder: "24h" })];
   const mint = async () => {
     const made = await ask("POST", `${path}/tokens`, { body: { note: note.value, expiresIn: life.value || undefined } });

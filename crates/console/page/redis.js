@@ -51,6 +51,8 @@ async function page(collection, key, cursor, onChange) {
   const permitted = mayWrite(collection, key) && !hasShifted ? assign : undefined;
   if (redis.type === "string") return { content: elements.map((one) => valueEditor("Value", one, permitted)) };
   const named = isList ? elements.map((one, index) => ({ ...one, name: hasShifted ? "?" : String(offset + index) })) : elements;
+  // The node returns these in hash order.
+  if (["hash", "set"].includes(redis.type)) named.sort((a, b) => (a.name ?? "").localeCompare(b.name ?? ""));
   const content = [
     hasShifted && muted("The list has changed, so these indexes are unknown. To edit, start again from the first page."),
     permitted && ["hash", "set", "zset"].includes(redis.type) && addForm(redis.type, permitted),

@@ -3,7 +3,7 @@ import { element, update } from "./element.js";
 import { findingLink } from "./findings.js";
 import { MAPPED_MAX, isDown, map, matrix } from "./map.js";
 import { partitionControls } from "./partitions.js";
-import { at, badge, card, code, counted, muted, span, table } from "./parts.js";
+import { at, badge, card, code, counted, muted, records, span } from "./parts.js";
 import { inline, runbook } from "./runbook.js";
 import { isSignedOut, session } from "./session.js";
 
@@ -43,7 +43,7 @@ function content(cuts) {
   const names = regions.map(({ region }) => region);
   const tables = [
     card("Links", muted("Replication lag from the source region (row) to the receiving region (column)."), matrix(regions, overview.findings)),
-    card("Regions", table("Regions", ["Region", "State", "Nodes", "Lag", "Conflicts", "Disk", "Version"], regions.map(row))),
+    card("Regions", records("Regions", ["Region", "State", "Nodes", "Lag", "Conflicts", "Disk", "Version"], regions.map(row))),
   ];
   const mapped = () => element("div.atlas", {}, card("Map", map(regions, regionState), cuts), element("div.stack", {}, tables));
   const seesAll = !me.closed || me.administration || me.permissions.some(({ collections }) => collections.includes("*"));

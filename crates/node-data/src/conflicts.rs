@@ -407,8 +407,15 @@ impl ConflictFilter {
                     it.rights
                         .allows(Verb::Read, collection.as_str(), key.as_str())
                 };
+                // The kind needs no lookup in the state.
+                let has_kind = |kind: &str| {
+                    catalog
+                        .lens(collection)
+                        .is_some_and(|lens| view::verdict(&lens, row).kind == kind)
+                };
                 ControlFlow::Continue(
                     self.is_in(collection)
+                        && self.kind.as_deref().is_none_or(has_kind)
                         && bounds.is_none_or(is_readable)
                         && self.names(id, key.as_str(), path.as_bytes()),
                 )

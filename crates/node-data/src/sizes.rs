@@ -15,7 +15,7 @@ use atoll_store::census::Census;
 
 use super::{Data, DataError, Retains};
 
-const COUNTING_TIME: Duration = Duration::from_millis(400);
+const COUNTING_TIME: Duration = Duration::from_millis(250);
 /// An expensive count is reused for this many times its cost.
 const REST_FACTOR: u32 = 20;
 /// A partial count starts again if no request has continued it for this long.

@@ -45,6 +45,7 @@ const PAGES = {
   "Open conflicts": "Conflicts?tab=open",
   "Resolved conflicts": "Conflicts?tab=resolved",
   "Conflict search without matches": "Conflicts?tab=resolved&search=absent",
+  "Conflicts of a rare kind": "Conflicts?tab=all&kind=unique",
   Advice: "Conflicts?tab=advice",
   Collections: "Data",
   Documents: "Data?collection=customers",
