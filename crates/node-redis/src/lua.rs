@@ -187,10 +187,17 @@ impl Engine {
         self.lua.scope(|scope| {
             self.host.set("call", scope.create_function_mut(call)?)?;
             let (mut replies, mut bytes) = (Vec::new(), 0);
+            // A main chunk has no upvalues, so consecutive runs can share it.
+            let mut loaded: Option<(u32, Function)> = None;
             for run in runs {
                 position.set(run.position);
                 let script = &scripts[run.source as usize];
-                let reply = self.run_one(script, run)?.encoded(protocol);
+                let function = match loaded.take().filter(|(source, _)| *source == run.source) {
+                    Some((_, function)) => function,
+                    None => self.load(script)?,
+                };
+                loaded = Some((run.source, function.clone()));
+                let reply = self.run_one(script, function, run)?.encoded(protocol);
                 bytes += reply.len();
                 if bytes > REPLIES_BYTES_MAX {
                     return Err(mlua::Error::runtime("the reply is over 64 MiB"));
@@ -204,14 +211,16 @@ impl Engine {
         })
     }
 
-    fn run_one(&self, script: &Compiled, run: RunPb) -> mlua::Result<Reply> {
-        let function = self
-            .lua
+    fn load(&self, script: &Compiled) -> mlua::Result<Function> {
+        self.lua
             .load(&script.code)
             .set_mode(ChunkMode::Binary)
             .set_name("=user_script")
             .set_environment(self.globals.clone())
-            .into_function()?;
+            .into_function()
+    }
+
+    fn run_one(&self, script: &Compiled, function: Function, run: RunPb) -> mlua::Result<Reply> {
         let list = |words: Vec<Bytes>| values::of_reply(&self.lua, Reply::array(words), false);
         let arguments = (
             function,
@@ -283,6 +292,7 @@ mod tests {
             "cmsgpack",
             "struct",
             "getmetatable(_G)",
+            "getmetatable(_G).__index",
             "getmetatable('')",
             "getmetatable('').__index",
         ] {

@@ -94,15 +94,16 @@ local CONSTRUCTORS = {
   table = function() return table.clone(table) end,
 }
 
-table.freeze(setmetatable(globals, table.freeze({
+table.freeze(setmetatable(known, table.freeze({
   __index = function(_, name)
-    local value = known[name] or own[name]
+    local value = own[name]
     if value then return value end
     local construct = CONSTRUCTORS[name] or error("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'", 2)
     own[name] = construct()
     return own[name]
   end,
 })))
+table.freeze(setmetatable(globals, table.freeze({ __index = known })))
 
 -- A function that a script adds to `string` is also a method.
 local added_methods = table.freeze({ __index = function(_, name) return own.string and own.string[name] end })
