@@ -101,6 +101,15 @@ for (const writes of [{ at: "Majority" }, { at: "Home", home: { by: "Key", regio
   });
 }
 
+test("scripts succeed although a contended key decides which key they write", async (t) => {
+  const store = await nodes();
+  t.after(() => store.stop());
+  const script = "return redis.call('incr', 'bucket:' .. redis.call('incr', 'turn') % 8)";
+  const clients = await Promise.all(Array.from({ length: 32 }, () => store.client()));
+  await Promise.all(clients.map(async (redis) => assert.match(String(await redis("eval", script, 0)), /^[1-4]$/)));
+  assert.deepEqual(await clients[0]("mget turn bucket:0 bucket:7"), ["32", "4", "4"]);
+});
+
 test("pipelined scripts share entries, and fail separately", async (t) => {
   const store = await nodes();
   t.after(() => store.stop());

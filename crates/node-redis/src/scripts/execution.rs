@@ -1,7 +1,7 @@
 //! Runs a batch with scripts until its result is valid.
 //!
 //! - The writes commit only if every key that was read is unchanged. This alone makes scripts atomic, on any node.
-//! - A batch writes only keys that it has locked, declared or not, so it never overtakes another script.
+//! - A first attempt writes only keys that it has locked, declared or not, so it never overtakes another script.
 //! - Each conflict excludes more writers, so on the leader that decides the keys, only writes that are already in flight cause retries.
 //! - A batch that could have written, but did not, is valid only if this node had every acknowledged write to its keys.
 
@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use atoll_core::state::SlotName;
 use atoll_core::types::mixed::{Batch, Call};
-use atoll_node_data::scripts::{DecidedKeys, FORWARDED_BYTES_MAX, ScriptStep, Written};
+use atoll_node_data::scripts::{DecidedKeys, FORWARDED_BYTES_MAX, LockedKeys, ScriptStep, Written};
 use atoll_node_data::{DataError, WriteError};
 
 use super::attempt::{self, Attempted};
@@ -23,8 +23,10 @@ use crate::channels::Message;
 use crate::client::Client;
 
 /// Retries end when both limits are reached.
-const ATTEMPTS_MIN: usize = 5;
+const ATTEMPTS_MIN: usize = 9;
 const RETRY_FOR: Duration = Duration::from_secs(5);
+/// Releasing the locks admits other writers, after which a script that computes key names needs different locks again.
+const ATTEMPTS_PER_LOCKING: usize = 3;
 
 #[derive(Clone)]
 pub(super) struct Request {
@@ -82,8 +84,7 @@ impl Request {
         let mut keys = self.batch.declared_keys();
         keys.extend(self.contended.clone());
         keys.retain(|root| may_write && data.may_write_key(root));
-        let mut locks = data.lock_keys(&keys).await;
-        self.check_deadline()?;
+        let mut locks = self.lock(&keys).await?;
         let (mut gate, mut reached) = (None, DecidedKeys::new());
         let (until, mut attempts) = (Instant::now() + RETRY_FOR, 0);
         while attempts < ATTEMPTS_MIN || Instant::now() < until {
@@ -109,6 +110,8 @@ impl Request {
             let written = if has_writes {
                 match data.try_lock_keys(&unlocked_keys(&writes, &keys)) {
                     Ok(_undeclared) => self.commit(&writes).await?,
+                    // The key's holder may be waiting for this batch's locks.
+                    Err(_) if attempts > 1 => self.commit(&writes).await?,
                     Err(key) if self.contended.is_none() => return Ok(Progress::Contended(key)),
                     Err(_) => None,
                 }
@@ -128,12 +131,13 @@ impl Request {
                 })));
             }
             let locked_count = keys.len();
-            keys.extend(writes.declared_keys());
+            if attempts % ATTEMPTS_PER_LOCKING == 1 {
+                keys.extend(writes.declared_keys());
+            }
             if keys.len() > locked_count {
                 // Locking all keys again keeps the lock order.
                 drop((locks, gate.take()));
-                locks = data.lock_keys(&keys).await;
-                self.check_deadline()?;
+                locks = self.lock(&keys).await?;
             }
             // A write to decided keys needs the entries of other regions to complete.
             if !decided.is_empty() {
@@ -143,6 +147,17 @@ impl Request {
             }
         }
         Err(WriteError::Overloaded.into())
+    }
+
+    /// Gives up while the sender still waits, so that the sender knows that nothing was written, and retries.
+    async fn lock(&self, keys: &BTreeSet<SlotName>) -> Result<LockedKeys<'_>, DataError> {
+        self.check_deadline()?;
+        let locking = Box::pin(self.client.data.lock_keys(keys));
+        let Some(deadline) = self.start_by else {
+            return Ok(locking.await);
+        };
+        let locked = tokio::time::timeout_at(deadline, locking).await;
+        locked.map_err(|_| WriteError::Overloaded.into())
     }
 
     /// `None` if a key has changed.
