@@ -91,7 +91,7 @@ def diagnosis(run: Run) -> Figures:
     for node in nodes.values():
         for key, value in blobs(100, 5_000).items():
             node.put(f"{node.name}-{key}", value).json()
-    time.sleep(30)
+    time.sleep(45)  # the lag must exceed its objective of 30 s
     report = network.directory / "doctor.log"
     nodes["ap"].host.spawn([run.binary, "doctor", "--server", nodes["ap"].url], report).wait(120)
     found = sum(f"from {source} to {target} is up, but too slow" in report.read_text() for source, target in (TWO, TWO[::-1]))

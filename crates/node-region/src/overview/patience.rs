@@ -13,7 +13,8 @@ use atoll_client::progress;
 
 use super::STATUS_WITHIN;
 
-const STALL_MAX: Duration = Duration::from_secs(5);
+/// Covers several retransmission timeouts behind a full queue.
+const STALL_MAX: Duration = Duration::from_secs(15);
 const WAIT_MAX: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Copy)]
