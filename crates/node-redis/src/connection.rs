@@ -70,6 +70,7 @@ impl Connection {
         loop {
             let mut group = Vec::new();
             let has_more = self.parse(&mut group);
+            self.socket.release_consumed();
             if !group.is_empty() {
                 Box::pin(self.answer_all(group)).await?;
             }

@@ -12,6 +12,7 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 use tokio::time::timeout;
 use tokio_util::io::{poll_read_buf, poll_write_buf};
 
+use crate::memory::UNCOUNTED_BYTES;
 use crate::output::Output;
 use crate::statistics::{Counter, Traffic};
 
@@ -47,6 +48,16 @@ impl Socket {
 
     pub(crate) fn is_full(&self) -> bool {
         self.output.remaining() > UNSENT_BYTES_MAX
+    }
+
+    /// Frees a buffer that is mostly consumed, because the memory budget counts only its remaining bytes.
+    pub(crate) fn release_consumed(&mut self) {
+        for buffer in [&mut self.input, &mut self.output.tail] {
+            // A growing buffer doubles, so it never has this much room.
+            if buffer.try_reclaim(2 * (buffer.len() + UNCOUNTED_BYTES)) {
+                *buffer = BytesMut::from(&buffer[..]);
+            }
+        }
     }
 
     /// Sends and reads, until bytes have come or a long answer has gone. It can be cancelled.
@@ -118,5 +129,21 @@ fn some_bytes(counter: &Counter, passed: io::Result<usize>) -> io::Result<()> {
 fn shrink(buffer: &mut BytesMut) {
     if buffer.is_empty() && buffer.try_reclaim(KEPT_BYTES + 1) {
         *buffer = BytesMut::new();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_start_of_the_next_command_does_not_keep_a_large_buffer() {
+        let mut socket = Socket::new(tokio::io::empty(), Arc::default());
+        socket.input.resize(1 << 20, b'v');
+        socket.input.extend_from_slice(b"*1");
+        socket.input.advance(1 << 20);
+        socket.release_consumed();
+        assert_eq!(&socket.input[..], b"*1");
+        assert!(!socket.input.try_reclaim(KEPT_BYTES));
     }
 }
