@@ -101,7 +101,7 @@ def measure(name: str, request: Request, clients: int, nodes: list[Node]) -> Non
 def worst_latency_ms(probe: Request, node: Node, done: threading.Event) -> int:
     """Includes the retries after a rejection."""
     worst = 0.0
-    while not worst or not done.wait(0.02):
+    while not worst or not done.wait(0.1):
         began = time.monotonic()
         wait_until(partial(probe, node), node)
         worst = max(worst, time.monotonic() - began)
@@ -135,7 +135,7 @@ def wait_until(holds: Callable[[], bool], node: Node) -> None:
     while not holds():
         assert node.process.poll() is None, f"{node.name} died with status {node.process.returncode}"
         assert time.monotonic() < deadline, f"{node.name} makes no progress"
-        time.sleep(0.02)
+        time.sleep(0.1)
 
 
 def fetch(node: Node, path: str) -> bytes:
