@@ -8,6 +8,8 @@ import * as Y from "yjs";
 import { ask, call, dev, until } from "../../support/store.mjs";
 import { Editor, KINDS, bare, encoded, folded, keyAt, leaveAll, live, onOneSocket, open, textAt, updateMessage } from "./editors.mjs";
 
+// Otherwise, the memory for large messages would depend on the machine.
+process.env.ATOLL_MEMORY_LIMIT = "512Mi";
 const store = await dev();
 const { eu } = store.servers;
 const bystander = await open("y-websocket", eu, "home");
@@ -201,7 +203,11 @@ describe("answered", () => {
   test("100,000 updates at once from one socket", async () => {
     const [reader, socket] = await Promise.all([open("y-websocket", eu, "flood"), bare(live(eu, "pads/flood"))]);
     socket.send(updateMessage(typed("x", { client: 9, root: "quill" })));
-    for (let clock = 1; clock < 100_000; clock++) socket.send(updateMessage(bytes(encoded(1, 1, 9, clock), [0x84], encoded(9, clock - 1, "x", 0))));
+    for (let clock = 1; clock < 100_000; clock++) {
+      socket.send(updateMessage(bytes(encoded(1, 1, 9, clock), [0x84], encoded(9, clock - 1, "x", 0))));
+      // The other editors of this process disconnect if they cannot read for 30 seconds.
+      if (clock % 2000 === 0) await sleep(0);
+    }
     await until("all arrive", () => reader.text.length === 100_000, 400);
     assert.ok(reader.received < 25_000 && reader.closes.length === 0, `${reader.received} messages`);
     reader.leave();
