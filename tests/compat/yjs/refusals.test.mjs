@@ -116,14 +116,17 @@ describe("closed with a code and a reason", () => {
   }, 1009, /16 MiB/));
 
   test("short fragments with pings between them, on more sockets than the node has memory for", { timeout: 120_000 }, async (t) => {
-    const [fragment, sockets] = [Buffer.alloc(50_000), await Promise.all(Array.from({ length: 18 }, () => bare(live(eu, "pads/home"))))];
+    // The client skips the work of a mask of zeros.
+    const options = { generateMask: (/** @type {Buffer} */ mask) => mask.fill(0) };
+    const [fragment, sockets] = [Buffer.alloc(50_000), await Promise.all(Array.from({ length: 18 }, () => bare(live(eu, "pads/home"), options)))];
     t.after(() => sockets.forEach((socket) => socket.terminate()));
-    for (const socket of sockets) {
-      socket.send(encoded(3));
-      for (let n = 0; n < 320; n++) {
+    for (const socket of sockets) socket.send(encoded(3));
+    for (let n = 0; n < 320 && sockets.every((socket) => socket.readyState === socket.OPEN); n++) {
+      await Promise.all(sockets.map((socket) => {
         socket.send(fragment, { fin: false });
         socket.ping();
-      }
+        return new Promise((resolve) => socket.once("pong", resolve).closed.then(resolve));
+      }));
     }
     await closed({ closed: Promise.race(sockets.map((socket) => socket.closed)) }, 1013, /memory limit for large messages/);
   });
