@@ -7,7 +7,7 @@ use atoll_store::{Command, compare, query};
 
 use super::commands::{at, configure, intent, key, name, patch, put, spec};
 use super::regions::Regions;
-use super::shown::shown;
+use super::shown::conflicts;
 
 const UPDATED: &str = r#"{"n":{"kept":0,"x":"updated"}}"#;
 const DELETED: &str = r#"{"n":{"kept":0,"x":"deleted"}}"#;
@@ -46,8 +46,7 @@ fn assert_converges_to(regions: &mut Regions, expected: &str) {
         };
         assert_eq!(value.data, expected);
         assert!(
-            shown(engine)
-                .conflicts
+            conflicts(engine, vec![lens.spec.clone()])
                 .iter()
                 .all(|row| row.resolved.is_some())
         );
