@@ -39,7 +39,7 @@ export async function visit(test, address) {
 }
 
 /** Waits until no part of the page is loading. @param {import("playwright-core").Page} page @returns {Promise<number>} milliseconds since the navigation */
-export const loaded = (page) => until("the page has loaded", () => page.evaluate(() => document.querySelector("h1") !== null && !document.body.textContent.includes("Loading…") && performance.now()));
+export const loaded = (page) => until("the page has loaded", () => page.evaluate(() => document.querySelector("h1, dialog[open]") !== null && !document.body.textContent.includes("Loading…") && performance.now()));
 
 /** No finding of axe-core, in light and dark, and nothing wider than a phone. */
 export async function inspect(page, picture) {
