@@ -3,7 +3,7 @@
 import time
 import urllib.parse
 
-from harm import harmed
+from harm import HELLO, harmed, without_multiplexing
 from parts import until
 
 TO_EU = 'atoll_store="shop",link_from="us",link_to="eu"'
@@ -99,7 +99,17 @@ def rest_after_healing(site):
 def damaged_entry(site):
     """us sends eu an entry that is damaged: eu takes none of it, stops the link and says so, until a person resumes it."""
     key, value = "zqkey-harmed", "zqvalue-harmed"
-    site.way.harm = lambda chunk: harmed(chunk, value.encode())
+    hellos = []
+
+    def harm(chunk: bytes) -> bytes:
+        if HELLO in chunk:
+            hellos.append(chunk)
+        return harmed(without_multiplexing(chunk), value.encode())
+
+    site.way.harm = harm
+    site.way.cut(True)
+    site.way.cut(False)
+    until("the link opens with plain frames", 60, lambda: hellos)
     begun = time.monotonic()
     site.clients["us"].put("pages", key, value)
     quarantined = f'sum(atoll_replication_entries_total{{{TO_EU},result="quarantined"}})'

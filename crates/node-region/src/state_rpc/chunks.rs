@@ -46,7 +46,7 @@ impl Chunks {
             if self.is_stream()
                 && let Some(frame) = self.codec.decode(&mut self.received)?
             {
-                return unseal(&decompress(&frame)?).map(Some);
+                return unseal(&decompress(&frame).map_err(corrupt)?).map(Some);
             }
             if self.received.len() > MESSAGE_BYTES_MAX {
                 return Err(io::Error::other("the response is too long"));
@@ -90,5 +90,9 @@ fn decompress(frame: &[u8]) -> io::Result<Bytes> {
 }
 
 fn unseal(sealed: &Bytes) -> io::Result<Chunk> {
-    copy::unseal(sealed).ok_or_else(|| io::Error::other("a chunk does not match its digest"))
+    copy::unseal(sealed).ok_or_else(|| corrupt("it does not match its digest"))
+}
+
+fn corrupt(cause: impl std::fmt::Display) -> io::Error {
+    io::Error::other(format!("a chunk is corrupt: {cause}"))
 }

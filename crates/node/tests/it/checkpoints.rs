@@ -180,7 +180,11 @@ async fn a_copy_resumes_in_the_same_checkpoint_after_its_connection_breaks() {
     let proxy = Proxy::before(at[0], Duration::ZERO).await;
     let (us, _) = start(1, [proxy.address(), at[1]], data[2].path()).await;
     let position = || Probe(us.node()).copy_position();
-    until("the copy starts", async || position().is_some()).await;
+    // The position names no checkpoint until the source has responded.
+    until("the copy starts", async || {
+        position().is_some_and(|at| at != atoll_store::copy::Position::default())
+    })
+    .await;
     let mut last = position().unwrap();
     // More chunks follow the break than can be in flight. Positions in another checkpoint are never `is_after`.
     for chunk in 0..6 {

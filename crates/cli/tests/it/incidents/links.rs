@@ -77,9 +77,12 @@ async fn a_link_that_lags_more_than_it_is_to_is_named() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_link_that_brought_a_damaged_entry_is_named() {
-    let (store, way) = with_a_way("us", "eu", Duration::ZERO).await;
-    let doctor = Doctor::of(&store.regions);
+    let mut plan = plan();
+    let way = Proxy::before(plan.address("us"), Duration::ZERO).await;
     way.set(Conditions::damaged(harm));
+    plan.region("eu").finds.insert("us", way.address());
+    let store = plan.start().await;
+    let doctor = Doctor::of(&store.regions);
     let us = store.region("us").client();
     let options = atoll_client::WriteOptions::default();
     let value = format!("{HARMED:?}");

@@ -99,7 +99,7 @@ async fn every_write_of_a_region_that_was_let_go_is_accounted_for() {
     until("the damaged chunk is named", async || {
         let log = store.region("ap").log();
         log.lines()
-            .any(|line| line.contains("does not match its digest") && line.contains("source=eu"))
+            .any(|line| line.contains("a chunk is corrupt") && line.contains("source=eu"))
             .then_some(())
     })
     .await;

@@ -1,51 +1,52 @@
-//! A source whose disk has damaged an entry, as its neighbours see it: the frame of the link is whole, the entry in it is
-//! not.
+//! Corruption that a proxy injects into links and state copies.
 //!
-//! Frames of links: `AL`, version (1 byte), type (1), length (4, little-endian), CRC32C of the payload (4), payload. Small
-//! batches travel as they are, so a value can be found in them.
+//! A plain link frame has `AL`, version (1 byte), type (1), length (4, little-endian), CRC32C of the payload (4) and payload.
 
 const HEADER: usize = 12;
+const HELLO: u8 = 1;
+/// The last field of a Hello.
+const MULTIPLEXES: [u8; 2] = [0x50, 1];
 
-/// What is damaged, wherever it passes.
+/// The value that [`harm`] corrupts.
 pub(crate) const HARMED: &str = "zq-harmed";
 
-/// Changes one bit of [`HARMED`], and makes no checksum fit.
-pub(crate) fn flip(chunk: &mut [u8]) {
-    if let Some(at) = position(chunk) {
-        chunk[at] ^= 1;
-    }
-}
-
-/// Changes one bit of [`HARMED`] in a frame that says it is whole.
-pub(crate) fn harm(chunk: &mut [u8]) {
-    let Some(at) = position(chunk) else {
-        return;
-    };
-    let starts = (0..at)
-        .rev()
-        .filter(|start| chunk[*start..].starts_with(b"AL"));
-    for start in starts.collect::<Vec<_>>() {
-        let number = |from: usize| {
-            let bytes = chunk.get(start + from..start + from + 4)?;
-            Some(u32::from_le_bytes(bytes.try_into().ok()?))
-        };
-        let (Some(length), Some(checksum)) = (number(4), number(8)) else {
-            continue;
-        };
-        let payload = start + HEADER..start + HEADER + length as usize;
-        let is_frame = payload.contains(&at)
-            && chunk.get(payload.clone()).map(crc32c::crc32c) == Some(checksum);
-        if is_frame {
-            chunk[at] ^= 1;
-            let checksum = crc32c::crc32c(&chunk[payload]);
-            chunk[start + 8..start + HEADER].copy_from_slice(&checksum.to_le_bytes());
-            return;
+/// Corrupts a chunk of a state copy: a big-endian length, and a zstd frame. The zstd stream of a link has the descriptor 0.
+pub(crate) fn flip(bytes: &mut [u8]) {
+    for start in 0..bytes.len() {
+        if let [0, 0, high, low, 0x28, 0xb5, 0x2f, 0xfd, 1..=255, ..] = bytes[start..] {
+            let offset = usize::from(u16::from_be_bytes([high, low]) / 2).min(500);
+            if let Some(byte) = bytes.get_mut(start + 4 + offset) {
+                *byte ^= 0xff;
+            }
         }
     }
 }
 
-fn position(chunk: &[u8]) -> Option<usize> {
-    chunk
-        .windows(HARMED.len())
-        .position(|window| window == HARMED.as_bytes())
+/// Acts like a source whose disk has corrupted [`HARMED`], so the frame's checksum matches. The link must open through this
+/// function, which turns off its compression.
+pub(crate) fn harm(bytes: &mut [u8]) {
+    for start in 0..bytes.len() {
+        if bytes[start..].starts_with(b"AL") {
+            harm_frame(&mut bytes[start..]);
+        }
+    }
+}
+
+fn harm_frame(bytes: &mut [u8]) -> Option<()> {
+    let (header, rest) = bytes.split_at_mut_checked(HEADER)?;
+    let length = u32::from_le_bytes([header[4], header[5], header[6], header[7]]);
+    let payload = rest.get_mut(..length as usize)?;
+    if header[8..] != crc32c::crc32c(payload).to_le_bytes() {
+        return None;
+    }
+    let at = if header[3] == HELLO && payload.ends_with(&MULTIPLEXES) {
+        payload.len() - 1
+    } else {
+        payload
+            .windows(HARMED.len())
+            .position(|window| window == HARMED.as_bytes())?
+    };
+    payload[at] ^= 1;
+    header[8..].copy_from_slice(&crc32c::crc32c(payload).to_le_bytes());
+    Some(())
 }
