@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { parseArgs } from "node:util";
 
-import { until } from "../../support/store.mjs";
+import { cpuSeconds, until } from "../../support/store.mjs";
 import { loaded, visit } from "./browser.mjs";
 import { many } from "./ledger.mjs";
 import { backUp, customer, emptyStore } from "./sample.mjs";
@@ -65,10 +65,13 @@ try {
   const store = await emptyStore(scope);
   await fillStore(store);
   const page = await visit(scope, `${store.servers.eu}/console/`);
-  console.log(`${keys} Documents, ${rows} ledger rows, ${rounds} loads of each page\n\n| Page | Median | Slowest |\n|---|---|---|`);
+  console.log(`${keys} Documents, ${rows} ledger rows, ${rounds} loads of each page\n\n| Page | Median | Slowest | Mean CPU of nodes | Mean CPU of browser |\n|---|---|---|---|---|`);
+  const browser = await page.context().browser().newBrowserCDPSession();
+  // Unlike the load time, CPU time stays meaningful on a busy machine.
+  const cpu = async () => [cpuSeconds(Object.values(store.processes)), (await browser.send("SystemInfo.getProcessInfo")).processInfo.reduce((sum, one) => sum + one.cpuTime, 0)];
   const slow = [];
   for (const [name, address] of Object.entries(PAGES)) {
-    const times = [];
+    const [times, before] = [[], await cpu()];
     for (let round = 0; round < rounds; round++) {
       // A new query string makes the browser load the whole document again.
       await page.goto(`${store.servers.eu}/console/?${Date.now()}#${address}`, { waitUntil: "commit" });
@@ -76,7 +79,8 @@ try {
       assert.deepEqual(await page.locator("main .failure:not(:empty)").allTextContents(), [], name);
     }
     times.sort((a, b) => a - b);
-    console.log(`| ${name} | ${times[rounds >> 1]} ms | ${times.at(-1)} ms |`);
+    const costs = (await cpu()).map((seconds, index) => Math.round((1000 * (seconds - before[index])) / rounds));
+    console.log(`| ${name} | ${[times[rounds >> 1], times.at(-1), ...costs].join(" ms | ")} ms |`);
     if (times.at(-1) > LIMIT_MS) slow.push(name);
   }
   assert.deepEqual(slow, [], `pages slower than ${LIMIT_MS} ms`);
