@@ -157,7 +157,7 @@ fn every_route_that_replaces_a_document_is_covered() {
         "putUser",
         "putIssuer",
     ];
-    let single_values = ["putKey", "putAccess", "putPassword"];
+    let single_values = ["putKey", "putAccess", "putPassword", "partitionRegion"];
     let routes = ROUTES.iter().filter(|route| route.method.as_str() == "PUT");
     assert_eq!(
         BTreeSet::from_iter(routes.map(|route| route.id)),
