@@ -157,6 +157,8 @@ async fn the_largest_batch_gets_to_the_followers() {
         .collect();
     let batch = store.client.post(store.url(0, "/v1/batch"));
     let batch = batch.json(&json!({ "operations": operations }));
+    // A busy machine's disk counts as slow, so the default timeout would end every attempt.
+    let batch = batch.header("atoll-timeout", "60s");
     // On a busy machine, the leader can change while the batch is replicated.
     until("the batch commits", async || {
         let (status, reason) = once_led(batch.try_clone().unwrap()).await;
