@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
 
-use crate::support::number;
 use crate::support::played::{REGIONS, Store, column, manifest};
+use crate::support::{number, until};
 
 const ADDRESSES: u64 = 200;
 
@@ -46,8 +46,13 @@ async fn a_region_refuses_what_it_sees_and_reports_what_it_could_not() {
     store
         .everywhere(|status| status["collections"].to_string().contains(r#""broken":1"#))
         .await;
+    // A node caches its overview for one second.
+    until("the overview reports the broken reference", async || {
+        let findings = store.ok("ap GET /v1/overview").await["findings"].to_string();
+        findings.contains("ConstraintBroken").then_some(())
+    })
+    .await;
     store.play(r#"
-        ap GET /v1/overview => 200 ConstraintBroken
         ap PATCH orders/keys/1 {"note": "a broken reference does not freeze its document"}
         ap PUT users/keys/ann {"email": "a", "phone": 1}
         ap DELETE users/keys/ann => 409 StillReferenced orders
