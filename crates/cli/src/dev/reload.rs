@@ -37,10 +37,15 @@ impl Running<'_> {
             .map(|region| self.entry.client(&region.server));
         let first = first.transpose()?;
         if let Some(client) = &first {
-            // What `atoll drop` has taken is free.
-            let has = client.status().await?.collections;
-            let is_there = |name: &str| has.iter().any(|one| one.name == name);
-            (self.manifest.collections).retain(|one| is_there(one.name.as_str()));
+            // Forget dropped collections, including one that was already recreated with the new manifest's type.
+            let live = client.status().await?.collections;
+            self.manifest.collections.retain(|old| {
+                let name = old.name.as_str();
+                let new_type = new.collection(name).map(|one| one.data_type);
+                let changed_type = new_type.filter(|one| *one != old.data_type);
+                live.iter()
+                    .any(|one| one.name == name && Some(one.data_type) != changed_type)
+            });
         }
         let refused = not_possible_online(self.manifest, &new);
         if !refused.is_empty() {

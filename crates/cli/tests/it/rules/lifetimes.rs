@@ -101,25 +101,17 @@ async fn a_collection_is_dropped_while_a_region_writes_to_it_and_gets_another_ty
         eu POST items/keys/a/ops {"increment": 5}
         atoll dev heal"#;
     store.play(script).await;
-    for _ in 0..200 {
-        if store
-            .send("us GET items/keys/a")
-            .await
-            .text()
-            .await
-            .unwrap()
-            == "5"
-        {
-            break;
-        }
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    // A region accepts the new type only after it has applied the drop.
     store
-        .reload(
-            &manifest(&[("items", "type: Counter"), ("kept", "type: Set")]),
-            "Counter",
-        )
+        .everywhere(|status| !status["collections"].to_string().contains("Register"))
         .await;
+    // Declarations do not replicate, so only eu is certain to have the counter. `added` shows that the reload reached a region.
+    let collections = [
+        ("items", "type: Counter"),
+        ("kept", "type: Set"),
+        ("added", "type: Set"),
+    ];
+    store.reload(&manifest(&collections), "added").await;
     store.play("settle").await;
     for region in REGIONS {
         let script = format!(
