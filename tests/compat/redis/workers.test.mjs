@@ -49,7 +49,8 @@ test("a node replaces a killed worker after its executable was overwritten", LIN
   writeFileSync(copy, "not a program");
 
   const redis = await store.client();
-  assert.match(await redis("eval", LONG_SEARCH, 0), /two seconds/);
+  // A worker that gets too little CPU time is killed as well, with a retryable error.
+  assert.match(await redis("eval", LONG_SEARCH, 0), /two seconds|^-TRYAGAIN no worker/);
   assert.deepEqual(workersOf(store.processes.eu), []);
   assert.equal(await redis("eval", "return 7", 0), 7);
 });
@@ -97,6 +98,7 @@ for (const writes of [{ at: "Majority" }, { at: "Home", home: { by: "Key", regio
     }));
     state.isDone = true;
     await Promise.all(writers);
+    assert.deepEqual(counts.flat().filter((reply) => typeof reply !== "number"), []);
     assert.deepEqual(counts.flat().sort((a, b) => a - b), Array.from({ length: 48 }, (_, n) => n + 1));
   });
 }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 
 use crate::support::played::{REGIONS, SAMPLE, Store, column, manifest};
-use crate::support::{PATIENCE, number};
+use crate::support::{PATIENCE, number, until};
 
 #[tokio::test]
 async fn edits_of_different_lines_both_stand() {
@@ -66,6 +66,8 @@ async fn other_reads(store: &Store, meanwhile: impl Future<Output = ()>) -> Dura
             let began = Instant::now();
             store.ok("ap GET pages/keys/calm").await;
             took.push(began.elapsed());
+            // Leaves the CPU to the function, which has to use up its time.
+            tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
     tokio::join!(reads, async {
@@ -113,6 +115,11 @@ async fn a_function_that_fails_is_named_and_the_other_policy_is_shown() {
     let alone = other_reads(&store, tokio::time::sleep(Duration::from_secs(1))).await;
     let beside = other_reads(&store, async {
         for (key, (_, named)) in keys.zip(FAILURES.iter().cycle()) {
+            let read = format!("ap GET pages/keys/{key}");
+            until("the worker gets enough CPU time", async || {
+                (store.ask(&read).await.status != 503).then_some(())
+            })
+            .await;
             store
                 .play(&format!(
                     r#"ap GET pages/keys/{key} => 200 {{"a":"later"}} atoll-merge-failed= {named}"#
