@@ -32,6 +32,8 @@ use crate::state::{ReadState, SlotName};
 pub enum Retraction {
     /// Hides the version with this dot.
     Version(Dot, Retracted),
+    /// Hides a Document's object of level 1 as [`Retracted::Removed`]. It is stored like a mark, but can have ledger rows.
+    LevelOneObject(Dot),
     /// Subtracts an addition from its counter.
     Addition(Discount),
     /// Records twins in the version with this dot, so that a merge function counts only one of them.
@@ -128,6 +130,11 @@ impl Retraction {
                 }
             }
             Retraction::Addition(discount) => slot.counter.discount_if_present(discount),
+            Retraction::LevelOneObject(dot) => {
+                if let Some(version) = slot.siblings.iter_mut().find(|one| one.dot == dot) {
+                    version.provenance.retracted = Some(Retracted::Removed);
+                }
+            }
             Retraction::Version(dot, how) => slot.siblings.retain_mut(|version| {
                 if version.dot != dot {
                     return true;

@@ -174,6 +174,9 @@ impl SlotBook {
             .iter()
             .filter_map(|(by, retraction)| match *retraction {
                 Retraction::Version(of, how) if of == dot && applied.covers(*by) => Some(how),
+                Retraction::LevelOneObject(of) => {
+                    (of == dot && applied.covers(*by)).then_some(Retracted::Removed)
+                }
                 Retraction::Version(..) | Retraction::Addition(_) | Retraction::Changes(..) => None,
             });
         all.max()

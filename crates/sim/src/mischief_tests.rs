@@ -146,3 +146,8 @@ fn a_seed_gives_the_same_schedule_every_time() {
         assert!(played(seed) == played(seed), "seed {seed}");
     }
 }
+
+#[test]
+fn a_retracted_object_of_level_one_keeps_its_ledger_rows() {
+    assert_eq!(crate::simulate(626, None).err(), None);
+}

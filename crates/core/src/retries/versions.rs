@@ -40,7 +40,7 @@ pub(super) fn retractions<S: TwinState>(
         if let Some(how) = survivor.verdict()?
             && Some(how) > version.provenance.retracted
         {
-            writes.push(Retraction::Version(version.dot, how).write(at));
+            writes.push(survivor.retraction(how)?.write(at));
         }
     }
     Ok(writes)
@@ -67,7 +67,7 @@ fn is_compaction_deleted<S: TwinState>(
     Ok(!unseen.is_empty())
 }
 
-/// Whether a [`SlotWrite::Mark`] wrote it, which records no level.
+/// Whether a [`SlotWrite::Mark`] wrote it, which records no level. Also true for a Document's object of level 1.
 pub(crate) fn is_mark(version: &Version) -> bool {
     version.content == Content::Object && version.provenance.level == Level::FIRST
 }
@@ -82,6 +82,21 @@ struct Survivor<'a, S> {
 }
 
 impl<S: TwinState> Survivor<'_, S> {
+    fn retraction(&self, how: Retracted) -> Result<Retraction, S::Error> {
+        let dot = self.version.dot;
+        let assigns = |entry: &Entry| {
+            writes_to(self.state, entry, self.at)
+                .any(|write| matches!(write, SlotWrite::Assign { .. }))
+        };
+        if how == Retracted::Removed
+            && is_mark(self.version)
+            && self.state.read_entry(dot, assigns)? == Some(true)
+        {
+            return Ok(Retraction::LevelOneObject(dot));
+        }
+        Ok(Retraction::Version(dot, how))
+    }
+
     fn verdict(&self) -> Result<Option<Retracted>, S::Error> {
         // Twins write different single-writer records, and compaction removes those without replacing their content.
         if piece::is_piece(&self.version.content) {

@@ -129,6 +129,9 @@ pub(super) mod pb {
         /// Changes: the copies to record in the version. Empty for the other kinds.
         #[prost(message, repeated, tag = "6")]
         pub(super) copies: Vec<crate::wire::changes::CopyPb>,
+        /// Version: whether it is a Document's object of level 1.
+        #[prost(bool, tag = "7")]
+        pub is_level_one_object: bool,
         /// Addition: fraction.
         #[prost(bytes = "vec", tag = "15")]
         pub fraction: Vec<u8>,
@@ -329,10 +332,11 @@ impl From<Retraction> for pb::Retraction {
                 replica: dot.replica.0,
                 seq: dot.seq,
                 is_removed: how == Retracted::Removed,
-                index: 0,
-                delta: 0,
-                fraction: Vec::new(),
-                copies: Vec::new(),
+                ..pb::Retraction::default()
+            },
+            Retraction::LevelOneObject(dot) => pb::Retraction {
+                is_level_one_object: true,
+                ..Self::from(Retraction::Version(dot, Retracted::Removed))
             },
             Retraction::Changes(dot, copies) => pb::Retraction {
                 replica: dot.replica.0,
@@ -348,11 +352,10 @@ impl From<Retraction> for pb::Retraction {
             }) => pb::Retraction {
                 replica: replica.0,
                 seq: position.seq,
-                is_removed: false,
                 index: position.index,
                 delta,
                 fraction: fraction.to_bytes(),
-                copies: Vec::new(),
+                ..pb::Retraction::default()
             },
         }
     }
@@ -368,6 +371,7 @@ impl TryFrom<pb::Retraction> for Retraction {
             index,
             delta,
             copies,
+            is_level_one_object,
             fraction,
         } = retraction;
         let replica = ReplicaId(replica);
@@ -379,6 +383,7 @@ impl TryFrom<pb::Retraction> for Retraction {
         }
         Ok(match (index, is_removed) {
             (0, false) => Retraction::Version(Dot::new(replica, seq), Retracted::Replaced),
+            (0, true) if is_level_one_object => Retraction::LevelOneObject(Dot::new(replica, seq)),
             (0, true) => Retraction::Version(Dot::new(replica, seq), Retracted::Removed),
             _ => Retraction::Addition(Discount {
                 replica,

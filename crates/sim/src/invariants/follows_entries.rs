@@ -97,7 +97,7 @@ fn check_key(
             let has_row = book
                 .original(*by)
                 .is_some_and(|original| !expiry_rows(&original.entry).is_empty());
-            if let Retraction::Version(dot, _) = retraction
+            if let Retraction::Version(dot, _) | Retraction::LevelOneObject(dot) = retraction
                 && !one_application::has_copy(*dot, book)
                 && !(path.is_root()
                     && (has_row || key.version(path, *dot).is_some_and(Written::expires)))

@@ -41,7 +41,8 @@ impl Transaction<'_> {
                     SlotWrite::Drop { .. }
                     | SlotWrite::DropElements { .. }
                     | SlotWrite::Retract {
-                        retraction: Retraction::Version(_, Retracted::Removed),
+                        retraction:
+                            Retraction::Version(_, Retracted::Removed) | Retraction::LevelOneObject(_),
                         ..
                     } => {
                         self.forgotten(collection)?.removed.raise(entry.dot);
