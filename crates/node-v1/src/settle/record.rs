@@ -29,7 +29,8 @@ pub(super) fn describe(standing: &Standing, chosen: &Chosen) -> Option<ResolvedC
     for (at, version) in conflict.versions.iter_mut().enumerate() {
         version.wins = match chosen {
             Chosen::Version(kept) => Some(at == *kept),
-            Chosen::Value(_) | Chosen::Nothing => None,
+            Chosen::Value(_) if matches!(standing.row, Row::Broken(_)) => None,
+            Chosen::Value(_) | Chosen::Nothing => Some(false),
         };
     }
     Resolved::describe(&standing.row, conflict, result)
