@@ -44,9 +44,8 @@ pub(crate) fn members<'a>(
     parent: Option<&'a Births>,
 ) -> impl Iterator<Item = &'a Version> {
     let belongs = move |v: &&Version| parent.is_none_or(|births| v.provenance.belongs_to(births));
-    // The fields of a retracted creation must not hide those of the object that is shown.
-    let competes = move |v: &&Version| v.provenance.level < Level::RETRIES || belongs(v);
-    least_deleted(current(slot.siblings.iter().filter(competes)).filter(belongs))
+    // The fields of a retracted or outlived creation, of any level, must not hide those of the object that is shown.
+    least_deleted(current(slot.siblings.iter().filter(belongs)))
 }
 
 /// The births of the object that the marks among these versions stand for.

@@ -3,11 +3,12 @@
 use atoll_core::expiry::{self, Expires, Expiry};
 use atoll_core::intent::{Action, Intent, Precondition};
 use atoll_core::view::Answer;
-use atoll_core::{Content, Timestamp, Value, types};
+use atoll_core::{Content, Level, Policy, Timestamp, UpdateDelete, Value, types};
 use atoll_store::{Command, Upkeep, kinds, query, records};
 
-use super::commands::{at, intent, key, name, patch, put};
+use super::commands::{all_types, at, configure, intent, key, name, patch, put};
 use super::redis_clients::Pair;
+use super::regions::Regions;
 
 /// A key, a write of the item `#`, and a read that lists or sums the items.
 const TYPES: [(&str, &str, &str); 9] = [
@@ -399,4 +400,32 @@ fn a_listing_of_names_looks_beyond_outlived_items() {
         assert_eq!(page.len(), 1);
         assert!(types::is_present(&lens, &page[0].1));
     }
+}
+
+#[test]
+fn an_outlived_creation_of_level_nine_hides_no_field() {
+    let mut pair = Pair(Regions::announced(2));
+    let raise = |ms: u64, level: Level| Command::Level { now: at(ms), level };
+    pair.0.apply(0, raise(1, Level::NINTH));
+    pair.0.settle();
+    for place in 0..2 {
+        pair.0.apply(
+            place,
+            configure(all_types(&Policy::LastWriterWins, UpdateDelete::UpdateWins)),
+        );
+    }
+    let creation = Intent {
+        expiry: Some(Expiry::After(50)),
+        precondition: Some(Precondition::Absent),
+        ..intent("d", "k", put(r#"{"a":1,"b":1}"#))
+    };
+    pair.0.write(0, 10, &[creation]);
+    pair.0.change(1, 100, ("d", "k"), put(r#"{"a":2}"#));
+    pair.0.apply(1, raise(150, Level::TENTH));
+    pair.0.change(1, 200, ("d", "k"), patch(r#"{"b":2}"#));
+    pair.0.settle();
+    assert_eq!(
+        document(&pair, 300),
+        Answer::One(Value::json(r#"{"a":2,"b":2}"#))
+    );
 }
