@@ -151,11 +151,12 @@ describe("closed with a code and a reason", () => {
   }
 
   test("a text over its size, which takes more again once some is deleted", async () => {
-    const [writer, socket] = await Promise.all([open("Hocuspocus", eu, "full"), bare(live(eu, "pads/full"))]);
+    const writer = await open("Hocuspocus", eu, "full");
     writer.text.insert(0, "x".repeat(15 << 20));
     await writer.synced();
     const more = typed("y".repeat(2 << 20));
     const post = () => ask("POST", `${keyAt(eu, "full")}/ops`, more, { "content-type": "application/octet-stream" });
+    const socket = await bare(live(eu, "pads/full"));
     socket.send(updateMessage(more));
     await closed(socket, 1009, /16 MiB/);
     assert.equal((await post()).status, 413);
