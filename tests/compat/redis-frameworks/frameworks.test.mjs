@@ -67,6 +67,8 @@ const SCENARIOS = [
 ].slice(0, IS_QUICK ? 1 : undefined);
 const table = [["Framework", ...SCENARIOS.map(({ column }) => column)], Array(1 + SCENARIOS.length).fill("---")];
 
+// Each store adds an exit listener.
+process.setMaxListeners(0);
 for (const key of SELECTED) {
   const framework = FRAMEWORKS[key] ?? assert.fail(`unknown framework "${key}". Choose from: all ${Object.keys(FRAMEWORKS).join(" ")}`);
   const options = needs(framework.installed, { advice: "install Go, Maven and JDK 17 or newer, and run `make nightly-frameworks`" });

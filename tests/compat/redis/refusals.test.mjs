@@ -4,7 +4,7 @@ import { after, test } from "node:test";
 
 import { admit, may } from "../../features/access/people.mjs";
 import { until } from "../../support/store.mjs";
-import { nodes } from "./servers.mjs";
+import { longScript, nodes } from "./servers.mjs";
 import { CLOSED } from "./wire.mjs";
 
 const store = await nodes();
@@ -78,7 +78,7 @@ test("a script beyond its bounds writes nothing", async () => {
     ["local s = 'a' while true do s = s .. s end", /32 MiB/],
     ["local t = {string.rep('a', 1e6)} for _ = 1, 50 do t = {t, t} end return t", /64 MiB/],
   ]) {
-    const running = (await store.client())("eval", `redis.call('set', 'begun', 1) ${script}`, 0);
+    const running = longScript(await store.client(), `redis.call('set', 'begun', 1) ${script}`);
     assert.equal(await Promise.race([redis("ping"), /seconds/.test(said) ? running : new Promise(() => {})]), "+PONG");
     assert.match(await running, said);
   }

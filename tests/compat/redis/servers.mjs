@@ -35,3 +35,14 @@ export async function besideRedis(store, ...flags) {
   store.run("redis", ["--bind", "127.0.0.1", "--port", store.ports.redis, "--dir", store.directory, "--save", "", "--locale-collate", "C", ...flags], program("redis-server"));
   return until("Redis listens", () => store.client("redis"));
 }
+
+/**
+ * Runs a script that may reach its CPU time limit. A busy machine ends such a script early, with a retryable error.
+ * @param {(...words: unknown[]) => Promise<string>} redis @param {string} script @returns {Promise<string>}
+ */
+export function longScript(redis, script) {
+  return until("the script gets its CPU time", async () => {
+    const reply = await redis("eval", script, 0);
+    return !/^-TRYAGAIN no worker/.test(reply) && reply;
+  }, 300);
+}

@@ -6,7 +6,7 @@ import { test } from "node:test";
 
 import { needs } from "../../support/needs.mjs";
 import { cpuSeconds, until } from "../../support/store.mjs";
-import { nodes } from "./servers.mjs";
+import { longScript, nodes } from "./servers.mjs";
 
 const LINUX = needs("/proc/self/stat", { name: "/proc", advice: "run on Linux", optional: true });
 const LONG_SEARCH = "local part = string.rep('z', 3e6) return string.find(part .. part, part .. '!', 1, true)";
@@ -50,7 +50,7 @@ test("a node replaces a killed worker after its executable was overwritten", LIN
 
   const redis = await store.client();
   // A worker that gets too little CPU time is killed as well, with a retryable error.
-  assert.match(await redis("eval", LONG_SEARCH, 0), /two seconds|^-TRYAGAIN no worker/);
+  assert.match(await longScript(redis, LONG_SEARCH), /two seconds|^-TRYAGAIN no worker/);
   assert.deepEqual(workersOf(store.processes.eu), []);
   assert.equal(await redis("eval", "return 7", 0), 7);
 });
