@@ -11,6 +11,8 @@ import { PYTHON, here } from "../languages.mjs";
 /** For each phase. The default covers a write from its arrival to its timeout. */
 const SECONDS = Number(process.env.SECONDS ?? 30);
 const WRITES = 200;
+/** All writes arrive at once. Sending them occupies the server like any burst of requests, so this time is reported separately. */
+const ARRIVAL_SECONDS = 2;
 const READ_INTERVAL_MS = 20;
 const SERVERS = { python: [PYTHON, here("bench/server.py")], typescript: [process.execPath, here("bench/server.mjs")] };
 const agent = new Agent({ keepAlive: true });
@@ -48,11 +50,13 @@ for (const [name, [program, script]] of Object.entries(SERVERS)) {
   const writers = Promise.allSettled(Array.from({ length: WRITES }, async (_, n) => {
     for (let round = 0; round < SECONDS; round++) outcomes.push(await send("PUT", `${server}/${n}`));
   }));
-  const loaded = await measureReads(server, SECONDS);
+  const arriving = await measureReads(server, ARRIVAL_SECONDS);
+  const loaded = await measureReads(server, SECONDS - ARRIVAL_SECONDS);
   assert.ok(Object.values(agent.sockets).flat().length >= WRITES, "the writes are no longer waiting");
   store.stop();
   await writers;
   assert.deepEqual(outcomes.filter((reason) => !["HomeAway", "OutcomeUnknown"].includes(reason)), []);
+  console.log(`${name} p99 while the writes arrive: ${arriving.p99.toFixed(2)} ms`);
   for (const [rank, ms] of Object.entries(loaded)) {
     console.log(`${name} ${rank}: ${idle[rank].toFixed(2)} ms idle, ${ms.toFixed(2)} ms with ${WRITES} waiting writes, ratio ${(ms / idle[rank]).toFixed(2)}`);
   }
