@@ -43,6 +43,6 @@ export async function besideRedis(store, ...flags) {
 export function longScript(redis, script) {
   return until("the script gets its CPU time", async () => {
     const reply = await redis("eval", script, 0);
-    return !/^-TRYAGAIN no worker/.test(reply) && reply;
+    return !String(reply).startsWith("-TRYAGAIN no worker") && reply;
   }, 300);
 }
