@@ -347,7 +347,7 @@ fn a_write_that_cannot_spare_items_records_them() {
     for (key, write, catch_up, expected) in [
         ("k", "sadd k #", "srem k 4", r#"{"set":["2"]}"#),
         ("k", "hset k # x", "del k", r#"{"hash":{"2":"x"}}"#),
-        ("k", "incrby k #", "set k 9", r#"{"string":"2"}"#),
+        ("k", "incrby k #", "del k", r#"{"string":"2"}"#),
         ("c:k", "incrby c:k #", "del c:k", "2"),
     ] {
         let mut pair = recreated(key, write);
@@ -356,6 +356,16 @@ fn a_write_that_cannot_spare_items_records_them() {
         pair.run(1, 250, catch_up);
         assert_eq!(discarded(&mut pair), [expected]);
     }
+}
+
+#[test]
+fn a_set_spares_an_increment_that_awaits_a_renewal() {
+    let mut pair = recreated("k", "incrby k #");
+    pair.run(0, 90, "pexpire k 900");
+    pair.0.deliver(0, 1, 1);
+    pair.run(1, 250, "set k 9");
+    assert_eq!(sum(&pair.merged(300, "get k")), 11);
+    assert!(discarded(&mut pair).is_empty());
 }
 
 #[test]
