@@ -25,7 +25,8 @@ impl World {
 
     pub(crate) fn pump_planned(&mut self, connection: usize) -> Result<(), Violation> {
         if let Some(end) = &mut self.connections[connection].source {
-            end.pump_at = None;
+            // A superseded event must not clear the later one, or each of them plans a successor.
+            end.pump_at.take_if(|planned| *planned <= self.time.now());
         }
         self.pump(connection)
     }
