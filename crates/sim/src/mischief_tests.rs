@@ -151,3 +151,8 @@ fn a_seed_gives_the_same_schedule_every_time() {
 fn a_retracted_object_of_level_one_keeps_its_ledger_rows() {
     assert_eq!(crate::simulate(626, None).err(), None);
 }
+
+#[test]
+fn a_joining_region_retracts_nothing_before_its_announcement() {
+    assert_eq!(crate::simulate(2656, None).err(), None);
+}

@@ -113,9 +113,11 @@ impl Work<'_> {
         }
     }
 
-    /// A draining region still serves reads, and the stable vector waits for its entries.
+    /// A draining region still serves reads, and the stable vector waits for its entries. A region whose first entry
+    /// is not its announcement would never become a member.
     pub(super) fn may_retract(&self, now: Timestamp) -> bool {
-        matches!(self.may_write(now), Ok(()) | Err(Rejection::Leaving))
+        self.next.vector.get(self.me()) > 0
+            && matches!(self.may_write(now), Ok(()) | Err(Rejection::Leaving))
     }
 
     /// Retracts the twins that the last entry has left behind. This happens in the same command, so no reader sees them.
