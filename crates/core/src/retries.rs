@@ -77,6 +77,9 @@ pub trait TwinState: ReadState {
 
     /// Whether a drop may have discarded what a twin wrote to the collection. Does not need the log.
     fn may_be_dropped(&self, collection: &CollectionName, twin: &Twin) -> bool;
+
+    /// Whether the collection is declared with the type Document.
+    fn holds_documents(&self, collection: &CollectionName) -> bool;
 }
 
 /// The operations that retract the surviving twins in these slots, which are sorted. `only` limits the check of

@@ -90,7 +90,10 @@ impl<S: TwinState> Survivor<'_, S> {
         };
         if how == Retracted::Removed
             && is_mark(self.version)
-            && self.state.read_entry(dot, assigns)? == Some(true)
+            && self
+                .state
+                .read_entry(dot, assigns)?
+                .unwrap_or_else(|| self.state.holds_documents(&self.at.collection))
         {
             return Ok(Retraction::LevelOneObject(dot));
         }

@@ -6,7 +6,9 @@ use atoll_core::idempotency::Application;
 use atoll_core::retries::{self, Addition, Generation, Retraction, Twin, TwinState};
 use atoll_core::state::{ReadState, SlotName, WriteState};
 use atoll_core::text::{self, Notice};
-use atoll_core::{CollectionName, Dot, Entry, Operation, Path, SlotWrite, VersionVector, apply};
+use atoll_core::{
+    CollectionName, DataType, Dot, Entry, Operation, Path, SlotWrite, VersionVector, apply,
+};
 
 use super::Transaction;
 use crate::error::StoreError;
@@ -248,6 +250,14 @@ impl Transaction<'_> {
 }
 
 impl TwinState for Transaction<'_> {
+    fn holds_documents(&self, collection: &CollectionName) -> bool {
+        let spec = self
+            .catalog
+            .as_ref()
+            .and_then(|catalog| catalog.collections.get(collection));
+        spec.is_some_and(|spec| spec.data_type == DataType::Document)
+    }
+
     fn twins(&self, dot: Dot) -> Result<Vec<Twin>, StoreError> {
         if self
             .twins
