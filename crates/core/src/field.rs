@@ -19,7 +19,7 @@ use crate::rejection::Rejection;
 use crate::scalar::Scalar;
 use crate::slot::{Slot, Version};
 use crate::state::{ReadState, SlotName};
-use crate::types::{births_of, members};
+use crate::types::{Parent, members};
 use crate::view::{self, Lens};
 use crate::writer::{Failure, Keyed};
 
@@ -248,15 +248,15 @@ fn versions<S: ReadState>(
     for path in at.path.above().into_iter().filter(|_| !is_guarded) {
         let mut slot = state.slot(&SlotName { path, ..at.clone() })?;
         slot.reveal();
-        let births = births_of(members(&slot, parent.as_ref()));
-        if births.is_empty() {
+        let object = Parent::of(&slot, parent.as_ref());
+        if object.births.is_empty() {
             return Ok(Vec::new());
         }
-        parent = Some(births);
+        parent = Some(object);
     }
     let slot = state.slot(at)?;
     Ok(match parent {
-        Some(births) => members(&slot, Some(&births)).cloned().collect(),
+        Some(object) => members(&slot, Some(&object)).cloned().collect(),
         None => slot.visible().cloned().collect(),
     })
 }
@@ -275,7 +275,7 @@ fn winner<'a>(lens: &Lens<'_>, slots: &'a [(Path, Slot)], path: &Path) -> Option
         view::choose_among(lens, members(slot, parent.as_ref()))
             .winner
             .filter(|v| v.content == Content::Object)?;
-        parent = Some(births_of(members(slot, parent.as_ref())));
+        parent = Some(Parent::of(slot, parent.as_ref()));
     }
     let slot = slot_at(path)?;
     let dot = view::choose_among(lens, members(slot, parent.as_ref()))

@@ -18,7 +18,7 @@ use std::borrow::Cow;
 use bytes::Bytes;
 use serde_json::{Value as Json, json};
 
-pub(crate) use self::lineage::{births_of, members};
+pub(crate) use self::lineage::{Parent, members};
 use super::fields::{self, Node, tree, write_fields, write_name};
 use super::parse::{Fields, mismatch, parse_object};
 use super::rules::Rules;

@@ -24,7 +24,7 @@ use std::sync::Arc;
 
 pub use self::counter::counter_change;
 pub use self::document::is_document_merge;
-pub(crate) use self::document::{births_of, members, purge as purge_document, written_field};
+pub(crate) use self::document::{Parent, members, purge as purge_document, written_field};
 pub use self::map::{FieldKind, field_kinds};
 pub(crate) use self::revisions::only_by_couch;
 use self::rules::Rules;

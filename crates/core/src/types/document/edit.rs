@@ -7,10 +7,11 @@ use std::borrow::Cow;
 
 use serde_json::Value as Json;
 
-use super::lineage::{self, births_of, members};
+use super::lineage::{self, Parent, births_of, members};
 use crate::collection::{Policy, UpdateDelete};
 use crate::content::{Content, Value};
 use crate::entry::SlotWrite;
+use crate::level::Level;
 use crate::path::{Path, read_segment};
 use crate::provenance::{Births, Keeps};
 use crate::slot::{Slot, Version};
@@ -59,11 +60,11 @@ struct Edit<'a, S> {
     writes: Vec<SlotWrite>,
 }
 
-/// A slot, and the births of the object that it is written in.
+/// A slot, and the object that it is written in.
 struct Field<'a> {
     path: Path,
     slot: Cow<'a, Slot>,
-    parent: Option<&'a Births>,
+    parent: Option<&'a Parent>,
 }
 
 impl Field<'_> {
@@ -89,7 +90,7 @@ impl<'a, S: ReadState> Edit<'a, S> {
     fn field<'f>(
         &self,
         path: Path,
-        parent: Option<&'f Births>,
+        parent: Option<&'f Parent>,
     ) -> Result<Field<'f>, Failure<S::Error>>
     where
         'a: 'f,
@@ -119,12 +120,16 @@ impl<'a, S: ReadState> Edit<'a, S> {
         }
         self.assign(field, Content::Object, births.clone());
         let marked = self.writes.len();
-        self.fill(&field.path, &births, wanted)?;
+        let parent = Parent {
+            births,
+            has_rivals: self.keyed.entry.level < Level::LIFETIMES,
+        };
+        self.fill(&field.path, &parent, wanted)?;
         let is_unchanged = self.is_put()
             && self.writes.len() == marked
             && is_shown
             && !self.settles(field)
-            && births.iter().any(|birth| self.keyed.has_seen(birth));
+            && parent.births.iter().any(|birth| self.keyed.has_seen(birth));
         // A PUT that changes nothing still says that the document is there.
         if is_unchanged && !field.path.is_root() {
             self.writes.pop();
@@ -136,14 +141,14 @@ impl<'a, S: ReadState> Edit<'a, S> {
     fn fill(
         &mut self,
         path: &Path,
-        births: &Births,
+        parent: &Parent,
         wanted: &Fields,
     ) -> Result<(), Failure<S::Error>> {
         for left_out in left_out(self.whole.unwrap_or_default(), path, wanted) {
-            self.remove(&self.field(left_out.clone(), Some(births))?)?;
+            self.remove(&self.field(left_out.clone(), Some(parent))?)?;
         }
         for (name, value) in wanted {
-            let field = self.field(path.child(name.as_bytes()), Some(births))?;
+            let field = self.field(path.child(name.as_bytes()), Some(parent))?;
             match value {
                 Json::Object(inner) => self.object(&field, inner)?,
                 Json::Null if !self.stores_null => self.remove(&field)?,

@@ -17,23 +17,46 @@ use crate::state::ReadState;
 use crate::view;
 use crate::writer::{Failure, Keyed};
 
+/// The object above a slot.
+pub(crate) struct Parent {
+    pub(crate) births: Births,
+    /// Whether fields of a greater creation hide this object's fields even if they do not belong to it. That is the rule of level 9.
+    /// It ends once level 10 has changed the root, because such a creation may then be retracted or outlived.
+    pub(super) has_rivals: bool,
+}
+
+impl Parent {
+    /// The object in a slot. This depends only on slots, so raising the level changes no index.
+    pub(crate) fn of(slot: &Slot, above: Option<&Parent>) -> Parent {
+        let is_old =
+            |v: &Version| v.provenance.level < Level::LIFETIMES && v.provenance.retracted.is_none();
+        Parent {
+            births: births_of(members(slot, above)),
+            has_rivals: above.map_or_else(
+                || slot.siblings.iter().all(is_old),
+                |object| object.has_rivals,
+            ),
+        }
+    }
+}
+
 /// A key's slots without the versions that lie below an object to which they do not belong.
 pub(crate) fn belonging(slots: &[(Path, Slot)]) -> Cow<'_, [(Path, Slot)]> {
     let mut left = Cow::Borrowed(slots);
-    let mut above: Vec<(&Path, Births)> = Vec::new();
+    let mut above: Vec<(&Path, Parent)> = Vec::new();
     for (i, (path, slot)) in slots.iter().enumerate() {
         while above
             .pop_if(|(object, _)| !path.as_bytes().starts_with(object.as_bytes()))
             .is_some()
         {}
-        let parent = above.last().map(|(_, births)| births);
-        if parent.is_some_and(Births::is_empty) {
+        let parent = above.last().map(|(_, object)| object);
+        if parent.is_some_and(|object| object.births.is_empty()) {
             continue; // no reader gets here
         }
         if members(slot, parent).count() < slot.siblings.len() {
             left.to_mut()[i].1.siblings = members(slot, parent).cloned().collect();
         }
-        above.push((path, births_of(members(slot, parent))));
+        above.push((path, Parent::of(slot, parent)));
     }
     left
 }
@@ -41,15 +64,17 @@ pub(crate) fn belonging(slots: &[(Path, Slot)]) -> Cow<'_, [(Path, Slot)]> {
 /// The siblings that belong to the object above their slot; the root has none above it.
 pub(crate) fn members<'a>(
     slot: &'a Slot,
-    parent: Option<&'a Births>,
+    parent: Option<&'a Parent>,
 ) -> impl Iterator<Item = &'a Version> {
-    let belongs = move |v: &&Version| parent.is_none_or(|births| v.provenance.belongs_to(births));
-    // The fields of a retracted or outlived creation, of any level, must not hide those of the object that is shown.
-    least_deleted(current(slot.siblings.iter().filter(belongs)))
+    let belongs =
+        move |v: &&Version| parent.is_none_or(|object| v.provenance.belongs_to(&object.births));
+    let has_rivals = parent.is_some_and(|object| object.has_rivals);
+    let competes = move |v: &&Version| has_rivals || belongs(v);
+    least_deleted(current(slot.siblings.iter().filter(competes)).filter(belongs))
 }
 
 /// The births of the object that the marks among these versions stand for.
-pub(crate) fn births_of<'a>(versions: impl IntoIterator<Item = &'a Version>) -> Births {
+pub(super) fn births_of<'a>(versions: impl IntoIterator<Item = &'a Version>) -> Births {
     let marks = versions
         .into_iter()
         .filter(|v| v.content == Content::Object);
@@ -95,4 +120,57 @@ pub(super) fn after<S: ReadState>(
         }
     }
     Ok(lineage)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::provenance::Provenance;
+    use crate::slot::ConflictMark;
+    use crate::{Dot, ReplicaId, Timestamp};
+
+    /// An object of an exclusive creation that knew no other.
+    fn object(number: u64, level: Level) -> Version {
+        let (replica, written) = (ReplicaId(number), Timestamp(number));
+        let dot = Dot::new(replica, 1);
+        let mut lineage = Lineage::default();
+        lineage.known.raise(dot);
+        lineage.creation = Some(Creation {
+            number,
+            priority: 0,
+            written,
+            replica,
+        });
+        Version {
+            dot,
+            time: written,
+            content: Content::Object,
+            creates: true,
+            provenance: Provenance {
+                level,
+                lineage: Some(Arc::new(lineage)),
+                births: Births::from_iter([dot]),
+                ..Provenance::default()
+            },
+            conflict: ConflictMark::default(),
+        }
+    }
+
+    #[test]
+    fn a_rival_hides_a_field_only_below_a_root_of_level_nine() {
+        let slot = |siblings: Vec<Version>| Slot {
+            siblings,
+            ..Slot::default()
+        };
+        let inner = slot(vec![object(1, Level::NINTH)]);
+        let field = slot(vec![object(1, Level::NINTH), object(2, Level::NINTH)]);
+        for (level, shown) in [(Level::NINTH, 0_usize), (Level::TENTH, 1)] {
+            let root = Parent::of(&slot(vec![object(1, level)]), None);
+            let nested = Parent::of(&inner, Some(&root));
+            assert_eq!(members(&field, Some(&root)).count(), shown);
+            assert_eq!(members(&field, Some(&nested)).count(), shown);
+        }
+    }
 }
