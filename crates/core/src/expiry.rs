@@ -14,7 +14,7 @@ use crate::level::Level;
 use crate::lifetime::Lifetime;
 use crate::path::Path;
 use crate::returning;
-use crate::slot::{Slot, Version};
+use crate::slot::Slot;
 use crate::state::{ReadState, SlotName};
 use crate::types;
 use crate::version_vector::VersionVector;
@@ -47,7 +47,9 @@ impl Slot {
     /// When the key of this root expires; `None` when it stays, or is not there.
     #[must_use]
     pub fn expires(&self) -> Option<Expires> {
-        self.siblings.iter().find_map(Version::expires)?;
+        if !self.may_expire() {
+            return None;
+        }
         let is_hidden = !self.has_live_sibling() && self.is_soft_deleted();
         let versions = || {
             self.current()

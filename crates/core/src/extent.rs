@@ -140,7 +140,9 @@ pub(crate) fn size(operation: &Operation) -> usize {
         writes,
     } = operation;
     let context = context.as_ref().map_or(0, |seen| seen.iter().count());
-    let lineage = lineage.as_ref().map_or(0, |l| 2 + l.known.len());
+    let lineage = lineage
+        .as_ref()
+        .map_or(0, |l| (2 + l.known.len()) * (1 + 2 * l.expired.len()));
     let merging = 2 * usize::from(*merging != Merging::default());
     let names = collection.as_str().len() + key.as_bytes().len();
     let writes = writes.iter().map(|write| {

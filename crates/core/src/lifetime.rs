@@ -11,6 +11,7 @@ mod replacement;
 mod sparing;
 
 pub use self::discarded::Discarded;
+pub use self::replacement::ExpiringRoot;
 use crate::content::Content;
 use crate::counter::Floor;
 use crate::entry::{Merging, Operation, SlotWrite};
@@ -19,7 +20,7 @@ use crate::ids::Dot;
 use crate::intent::Intent;
 use crate::level::Level;
 use crate::path::Path;
-use crate::provenance::Keeps;
+use crate::provenance::{Births, Keeps};
 use crate::retries::{Retracted, Retraction};
 use crate::returning;
 use crate::slot::{Slot, Version};
@@ -82,8 +83,7 @@ impl Slot {
     /// What is outlived at `now_ms`, given a key's root.
     #[must_use]
     pub fn outlived(&self, now_ms: u64) -> Option<Outlived> {
-        self.siblings.iter().find_map(Version::expires)?;
-        if self.siblings.len() < 2 || self.is_damaged {
+        if self.siblings.len() < 2 || self.is_damaged || !self.may_expire() {
             return None;
         }
         let live = self.visible().filter(|v| v.content.is_live());
@@ -94,7 +94,8 @@ impl Slot {
             .partition(|v| self.expiry_of(v).is_some_and(|end| end.at <= cutoff_ms));
         while let Some(place) = ended.iter().position(|old| {
             let end = self.expiry_of(old);
-            kept.iter().any(|new| renews(new, old, end))
+            let is_inherited = self.inherited_expiry(old).is_some();
+            kept.iter().any(|new| renews(new, old, end, is_inherited))
         }) {
             kept.push(ended.remove(place));
         }
@@ -322,10 +323,11 @@ fn has_unmarked_data<S: ReadState>(
         .map_err(Failure::State)
 }
 
-/// Whether `new` extends the life of the concurrent version `old`, which expires at `end`.
-fn renews(new: &Version, old: &Version, end: Option<Expires>) -> bool {
+/// Whether `new` extends the life of the concurrent version `old`, which expires at `end`. An inherited expiry belongs to another
+/// lifetime, so sharing that of `old` does not extend it.
+fn renews(new: &Version, old: &Version, end: Option<Expires>, is_inherited: bool) -> bool {
     let is_in_time = end.is_none_or(|end| new.written().millis() < end.at);
-    !new.is_passive() && (is_in_time || shares_lifetime(new, old))
+    !new.is_passive() && (is_in_time || (!is_inherited && shares_lifetime(new, old)))
 }
 
 /// True in case of doubt, and therefore for all versions of earlier levels.
@@ -341,14 +343,14 @@ fn shares_lifetime(new: &Version, old: &Version) -> bool {
             Content::Object | Content::Tombstone => {
                 old.provenance.births.is_empty()
                     || old.provenance.belongs_to(&new.provenance.births)
-                    || shares_birth(new, old)
+                    || shares_birth(&new.provenance.births, &old.provenance.births)
             }
         }
 }
 
-fn shares_birth(one: &Version, other: &Version) -> bool {
-    let mut births = one.provenance.births.iter();
-    births.any(|birth| other.provenance.births.iter().any(|same| same == birth))
+fn shares_birth(one: &Births, other: &Births) -> bool {
+    one.iter()
+        .any(|birth| other.iter().any(|same| same == birth))
 }
 
 /// An origin's sum cannot be split, so it stays if it includes a later increment.

@@ -9,7 +9,7 @@ use crate::content::Value;
 use crate::hlc::Timestamp;
 use crate::ids::{Dot, ReplicaId};
 use crate::level::Level;
-use crate::lifetime::Life;
+use crate::lifetime::{ExpiringRoot, Life};
 use crate::merge::changes::Changes;
 use crate::retries::Retracted;
 use crate::version_vector::VersionVector;
@@ -87,13 +87,15 @@ impl Keeps {
     }
 }
 
-/// What a region knew of a Document when it wrote to it. It only grows from write to write.
+/// What a region knew of a Document when it wrote to it. Except for `expired`, it only grows from write to write.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Lineage {
     /// Covers every birth of the document, and of objects within it.
     pub known: VersionVector,
     /// The greatest exclusive creation.
     pub creation: Option<Creation>,
+    /// The expired root versions whose hidden fields are still stored; from level 10 on.
+    pub expired: Vec<ExpiringRoot>,
 }
 
 /// A Document was made on the condition that there is none. Ordered by its fields; the greatest one stands.

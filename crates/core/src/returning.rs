@@ -131,16 +131,21 @@ fn rename_births(
     carrier: Dot,
     is_forked: impl Fn(Dot) -> bool,
 ) {
-    if let Some(lineage) = &mut operation.lineage {
-        Arc::make_mut(lineage).known = without_forks(&lineage.known, forks, carrier);
-    }
-    let renamed = |birth| {
+    let renamed = |birth: Dot| {
         if is_forked(birth) {
             Dot::new(carrier.replica, 1)
         } else {
             birth
         }
     };
+    if let Some(lineage) = &mut operation.lineage {
+        let lineage = Arc::make_mut(lineage);
+        lineage.known = without_forks(&lineage.known, forks, carrier);
+        for root in &mut lineage.expired {
+            root.known = without_forks(&root.known, forks, carrier);
+            root.births = root.births.iter().map(renamed).collect();
+        }
+    }
     for write in operation.writes.as_mut_slice() {
         if let SlotWrite::Assign { births, .. } = write {
             *births = births.iter().map(renamed).collect();

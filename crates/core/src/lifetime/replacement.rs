@@ -2,11 +2,38 @@
 //!
 //! The replacement has cleared the earlier fields. An update that outlasted it would therefore show either the replacement's expired
 //! fields, or a partial Document.
+//!
+//! Invariant: removing the replacement's root version does not end this rule. Its fields stay stored, so the lineage keeps a summary
+//! of that version until a write clears or adopts them.
+
+use std::cmp::Reverse;
 
 use crate::expiry::Expires;
-use crate::{Content, Level, Slot, Version};
+use crate::provenance::{Births, Creation, Lineage};
+use crate::retries::Retracted;
+use crate::{Content, Level, Slot, Version, VersionVector};
+
+/// A lineage keeps the summaries with the latest expiry times.
+const EXPIRED_MAX: usize = 8;
+
+/// A summary of a Document's root version that has an expiry.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ExpiringRoot {
+    pub(crate) births: Births,
+    pub(crate) known: VersionVector,
+    pub(crate) creation: Option<Creation>,
+    pub(crate) written_ms: u64,
+    pub(crate) expires: Expires,
+}
 
 impl Slot {
+    /// False if no version of this root has or can inherit an expiry.
+    pub(crate) fn may_expire(&self) -> bool {
+        self.siblings
+            .iter()
+            .any(|v| v.provenance.expires.is_some() || !summaries(v).is_empty())
+    }
+
     /// When one version of this root expires.
     pub(crate) fn expiry_of(&self, version: &Version) -> Option<Expires> {
         self.inherited_expiry(version).or_else(|| version.expires())
@@ -14,33 +41,94 @@ impl Slot {
 
     /// The expiry of a concurrent replacement that had already expired when `update` was written.
     pub(super) fn inherited_expiry(&self, update: &Version) -> Option<Expires> {
-        if update.content != Content::Object || update.provenance.level < Level::LIFETIMES {
+        if self.siblings.len() < 2
+            || update.content != Content::Object
+            || update.provenance.level < Level::LIFETIMES
+        {
             return None;
         }
-        let written_ms = Some(update.written().millis());
-        self.visible()
-            .filter(|one| one.expires_by(written_ms) && replaces(one, update))
-            .filter(|replacement| {
-                !self
-                    .visible()
-                    .any(|other| !other.expires_by(written_ms) && renews(other, replacement))
+        let written_ms = update.written().millis();
+        let removed = self.removed_roots();
+        let is_renewed = |root: &ExpiringRoot| {
+            self.visible().any(|other| {
+                other.content.is_live()
+                    && !other.expires_by(Some(written_ms))
+                    && root.is_renewed_by(other.written().millis(), &other.provenance.births)
+            }) || removed.iter().any(|other| {
+                written_ms < other.expires.at && root.is_renewed_by(other.written_ms, &other.births)
             })
-            .filter_map(Version::expires)
+        };
+        self.visible()
+            .filter_map(ExpiringRoot::of)
+            .chain(removed.iter().cloned())
+            .filter(|root| {
+                root.expires.at <= written_ms && root.replaces(update) && !is_renewed(root)
+            })
+            .map(|root| root.expires)
             .max()
+    }
+
+    /// The expired root versions that were removed without their fields.
+    pub(crate) fn removed_roots(&self) -> Vec<ExpiringRoot> {
+        let mut roots = Vec::new();
+        for version in &self.siblings {
+            roots.extend_from_slice(summaries(version));
+            if version.provenance.retracted == Some(Retracted::Removed) {
+                roots.extend(ExpiringRoot::of(version));
+            }
+        }
+        roots
     }
 }
 
-/// Different exclusive creations never show each other's fields.
-fn replaces(new: &Version, old: &Version) -> bool {
-    let (new, old) = (&new.provenance, &old.provenance);
-    new.creation() == old.creation()
-        && !new.births.is_empty()
-        && new.belongs_to(&old.births)
-        && !old.belongs_to(&new.births)
+impl Lineage {
+    /// Adds summaries, and keeps the latest one for each object.
+    pub(crate) fn add_expired(&mut self, mut roots: Vec<ExpiringRoot>) {
+        roots.append(&mut self.expired);
+        roots.sort_by_key(|root| Reverse(root.expires));
+        for root in roots {
+            if self.expired.iter().all(|kept| kept.births != root.births) {
+                self.expired.push(root);
+            }
+        }
+        self.expired.truncate(EXPIRED_MAX);
+    }
 }
 
-fn renews(other: &Version, replacement: &Version) -> bool {
-    other.content.is_live()
-        && (!replacement.expires_by(Some(other.written().millis()))
-            || super::shares_birth(other, replacement))
+impl ExpiringRoot {
+    pub(crate) fn of(version: &Version) -> Option<ExpiringRoot> {
+        let (expires, provenance) = (version.expires()?, &version.provenance);
+        let lineage = provenance.lineage.as_ref()?;
+        (!provenance.births.is_empty()).then(|| ExpiringRoot {
+            births: provenance.births.clone(),
+            known: lineage.known.clone(),
+            creation: lineage.creation,
+            written_ms: version.written().millis(),
+            expires,
+        })
+    }
+
+    /// Whether its fields show in an object of these births.
+    pub(crate) fn belongs_to(&self, births: &Births) -> bool {
+        births.iter().any(|birth| self.known.covers(birth))
+    }
+
+    /// Different exclusive creations never show each other's fields.
+    fn replaces(&self, old: &Version) -> bool {
+        let old = &old.provenance;
+        self.creation == old.creation()
+            && self.belongs_to(&old.births)
+            && !old.belongs_to(&self.births)
+    }
+
+    fn is_renewed_by(&self, written_ms: u64, births: &Births) -> bool {
+        written_ms < self.expires.at || super::shares_birth(births, &self.births)
+    }
+}
+
+fn summaries(version: &Version) -> &[ExpiringRoot] {
+    match &version.provenance.lineage {
+        Some(lineage) => &lineage.expired,
+        None => &[],
+    }
 }

@@ -39,10 +39,10 @@ use crate::writer::{Failure, Keyed, Writes};
 
 pub(super) struct Document;
 
-/// The operation that deletes whatever is at a root, and not softly.
+/// The operation that deletes whatever is at an expired root, and not softly.
 pub(crate) fn purge(at: &SlotName, root: &Slot) -> Operation {
     Operation {
-        lineage: Some(lineage::of_root(root).into()),
+        lineage: Some(lineage::of_expired(root).into()),
         ..at.operation(soft::replace(root.clone(), Content::Tombstone))
     }
 }

@@ -2,9 +2,12 @@
 
 use std::sync::Arc;
 
+use crate::expiry::Expires;
 use crate::hlc::Timestamp;
 use crate::ids::{Dot, ReplicaId};
+use crate::lifetime::ExpiringRoot;
 use crate::provenance::{Births, Creation, Lineage};
+use crate::version_vector::VersionVector;
 
 /// The messages.
 pub(super) mod pb {
@@ -19,6 +22,26 @@ pub(super) mod pb {
         /// The greatest exclusive creation.
         #[prost(message, optional, tag = "2")]
         pub creation: Option<Creation>,
+        /// The expired root versions whose fields are still stored.
+        #[prost(message, repeated, tag = "3")]
+        pub expired: Vec<ExpiringRoot>,
+    }
+
+    /// A summary of a root version.
+    #[derive(Clone, PartialEq, Message)]
+    pub struct ExpiringRoot {
+        #[prost(message, repeated, tag = "1")]
+        pub(super) births: Vec<Dot>,
+        #[prost(message, repeated, tag = "2")]
+        pub(super) known: Vec<Dot>,
+        #[prost(message, optional, tag = "3")]
+        pub(super) creation: Option<Creation>,
+        #[prost(uint64, tag = "4")]
+        pub(super) written_ms: u64,
+        #[prost(uint64, tag = "5")]
+        pub(super) expires_ms: u64,
+        #[prost(fixed64, tag = "6")]
+        pub(super) origin: u64,
     }
 
     /// A dot.
@@ -52,13 +75,15 @@ pub(super) mod pb {
 
 impl From<&Arc<Lineage>> for Box<pb::Lineage> {
     fn from(lineage: &Arc<Lineage>) -> Self {
-        let Lineage { known, creation } = &**lineage;
+        let Lineage {
+            known,
+            creation,
+            expired,
+        } = &**lineage;
         Box::new(pb::Lineage {
-            known: known
-                .iter()
-                .map(|(ReplicaId(replica), seq)| pb::Dot { replica, seq })
-                .collect(),
+            known: write_known(known),
             creation: creation.map(Into::into),
+            expired: expired.iter().map(pb::ExpiringRoot::from).collect(),
         })
     }
 }
@@ -68,13 +93,45 @@ impl pb::Lineage {
     #[must_use]
     pub fn read(&self) -> Arc<Lineage> {
         Arc::new(Lineage {
-            known: self
-                .known
-                .iter()
-                .map(|dot| (ReplicaId(dot.replica), dot.seq))
-                .collect(),
+            known: read_known(&self.known),
             creation: self.creation.map(Into::into),
+            expired: self.expired.iter().map(ExpiringRoot::from).collect(),
         })
+    }
+}
+
+impl From<&ExpiringRoot> for pb::ExpiringRoot {
+    fn from(root: &ExpiringRoot) -> Self {
+        let ExpiringRoot {
+            births,
+            known,
+            creation,
+            written_ms,
+            expires,
+        } = root;
+        pb::ExpiringRoot {
+            births: births.into(),
+            known: write_known(known),
+            creation: creation.map(Into::into),
+            written_ms: *written_ms,
+            expires_ms: expires.at,
+            origin: expires.origin.0,
+        }
+    }
+}
+
+impl From<&pb::ExpiringRoot> for ExpiringRoot {
+    fn from(root: &pb::ExpiringRoot) -> Self {
+        ExpiringRoot {
+            births: root.births.iter().map(Dot::from).collect(),
+            known: read_known(&root.known),
+            creation: root.creation.map(Into::into),
+            written_ms: root.written_ms,
+            expires: Expires {
+                at: root.expires_ms,
+                origin: ReplicaId(root.origin),
+            },
+        }
     }
 }
 
@@ -129,4 +186,17 @@ impl From<Vec<pb::Dot>> for Births {
     fn from(births: Vec<pb::Dot>) -> Self {
         births.iter().map(Dot::from).collect()
     }
+}
+
+fn write_known(known: &VersionVector) -> Vec<pb::Dot> {
+    known
+        .iter()
+        .map(|(ReplicaId(replica), seq)| pb::Dot { replica, seq })
+        .collect()
+}
+
+fn read_known(dots: &[pb::Dot]) -> VersionVector {
+    dots.iter()
+        .map(|dot| (ReplicaId(dot.replica), dot.seq))
+        .collect()
 }

@@ -178,8 +178,14 @@ fn provenances() -> BoxedStrategy<Provenance> {
         written,
         replica: dot.replica,
     });
-    let lineage = (vectors(), prop::option::of(creation))
-        .prop_map(|(known, creation)| Lineage { known, creation }.into());
+    let lineage = (vectors(), prop::option::of(creation)).prop_map(|(known, creation)| {
+        Lineage {
+            known,
+            creation,
+            expired: Vec::new(),
+        }
+        .into()
+    });
     let parts = (
         prop::option::of(times()),
         prop::option::of(lineage),

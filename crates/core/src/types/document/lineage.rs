@@ -10,6 +10,7 @@ use crate::content::Content;
 use crate::deleted_fields::least_deleted;
 use crate::entry::SlotWrite;
 use crate::level::Level;
+use crate::lifetime::ExpiringRoot;
 use crate::path::Path;
 use crate::provenance::{Births, Creation, Lineage};
 use crate::slot::{Slot, Version, current};
@@ -92,10 +93,21 @@ pub(super) fn of_root(root: &Slot) -> Lineage {
         all.known.merge(&one.known);
         all.creation = all.creation.max(one.creation);
     }
+    all.add_expired(root.removed_roots());
     all
 }
 
-/// The same with what these writes add.
+/// The same for the delete of a Document that has expired.
+pub(super) fn of_expired(root: &Slot) -> Lineage {
+    let mut all = of_root(root);
+    let versions = root
+        .visible()
+        .filter(|v| v.provenance.level >= Level::LIFETIMES);
+    all.add_expired(versions.filter_map(ExpiringRoot::of).collect());
+    all
+}
+
+/// [`of_root`] with what these writes add.
 pub(super) fn after<S: ReadState>(
     keyed: &Keyed<'_, S>,
     writes: &[SlotWrite],
@@ -118,6 +130,19 @@ pub(super) fn after<S: ReadState>(
                 replica: entry.dot.replica,
             });
         }
+    }
+    // A write to a Document starts at the root.
+    if let Some(SlotWrite::Assign {
+        content: Content::Object,
+        clear,
+        births,
+        ..
+    }) = writes.first()
+    {
+        let is_cleared = *clear && !keyed.narrowed;
+        lineage
+            .expired
+            .retain(|root| !is_cleared && !root.belongs_to(births));
     }
     Ok(lineage)
 }

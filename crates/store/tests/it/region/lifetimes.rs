@@ -88,9 +88,16 @@ fn discarded(pair: &mut Pair) -> Vec<String> {
     first
 }
 
-/// Region 0 replaces a Document with one that expires at 80, while region 1 updates the original.
+/// [`replaced_in_partition`] after the partition has healed.
 fn replaced(updated_ms: u64) -> Pair {
-    let mut pair = Pair::new(None);
+    let mut pair = replaced_in_partition(updated_ms);
+    pair.0.settle();
+    pair
+}
+
+/// Region 0 replaces a Document with one that expires at 80, and region 2 updates the original. Nothing has replicated yet.
+fn replaced_in_partition(updated_ms: u64) -> Pair {
+    let mut pair = Pair::among(3, None);
     pair.0.change(0, 10, ("d", "k"), put(r#"{"old":1}"#));
     pair.0.settle();
     pair.0.change(0, 20, ("d", "k"), Action::Delete);
@@ -100,8 +107,15 @@ fn replaced(updated_ms: u64) -> Pair {
     };
     pair.0.write(0, 30, &[replacement]);
     pair.0
-        .change(1, updated_ms, ("d", "k"), patch(r#"{"seen":1}"#));
-    pair.0.settle();
+        .change(2, updated_ms, ("d", "k"), patch(r#"{"seen":1}"#));
+    pair
+}
+
+/// The same, and region 1 also replaces the original, at 110.
+fn replaced_twice(updated_ms: u64) -> Pair {
+    let mut pair = replaced_in_partition(updated_ms);
+    pair.0.change(1, 100, ("d", "k"), Action::Delete);
+    pair.0.change(1, 110, ("d", "k"), put(r#"{"new":1}"#));
     pair
 }
 
@@ -437,5 +451,62 @@ fn an_outlived_creation_of_level_nine_hides_no_field() {
     assert_eq!(
         document(&pair, 300),
         Answer::One(Value::json(r#"{"a":2,"b":2}"#))
+    );
+}
+
+#[test]
+fn a_late_update_reveals_no_field_of_a_removed_replacement() {
+    let mut pair = replaced_twice(200);
+    pair.0.deliver(1, 0, usize::MAX);
+    pair.0.change(0, 210, ("d", "k"), patch(r#"{"new":1}"#));
+    pair.0.change(0, 220, ("d", "k"), patch(r#"{"new":1}"#));
+    let expected = Answer::One(Value::json(r#"{"new":1}"#));
+    pair.0.deliver(0, 1, 2);
+    pair.0.deliver(2, 1, usize::MAX);
+    for _ in pair.0.lacking(0, 1) {
+        pair.0.deliver(0, 1, 1);
+        assert_eq!(document(&pair, 300), expected);
+    }
+    pair.0.change(1, 300, ("d", "k"), patch(r#"{"new":1}"#));
+    assert_eq!(discarded(&mut pair), [r#"{"seen":1}"#]);
+    assert_eq!(document(&pair, 300), expected);
+}
+
+#[test]
+fn an_update_in_time_renews_a_removed_replacement() {
+    let mut pair = replaced_twice(50);
+    pair.0.deliver(1, 0, usize::MAX);
+    pair.0.change(0, 210, ("d", "k"), patch(r#"{"new":2}"#));
+    pair.0.settle();
+    assert_eq!(
+        document(&pair, 300),
+        Answer::One(Value::json(r#"{"new":2,"secret":1,"seen":1}"#))
+    );
+}
+
+#[test]
+fn a_late_update_that_joined_another_replacement_reveals_no_field() {
+    let mut pair = replaced_twice(200);
+    pair.0.deliver(1, 2, usize::MAX);
+    pair.0.change(2, 210, ("d", "k"), patch(r#"{"seen":2}"#));
+    pair.0.change(1, 220, ("d", "k"), patch(r#"{"new":2}"#));
+    pair.0.settle();
+    assert_eq!(
+        document(&pair, 300),
+        Answer::One(Value::json(r#"{"new":2,"seen":2}"#))
+    );
+}
+
+#[test]
+fn the_delete_that_precedes_a_write_reveals_no_expired_field() {
+    let mut pair = replaced_in_partition(200);
+    pair.0.change(0, 210, ("d", "k"), put(r#"{"new":1}"#));
+    pair.0.deliver(2, 1, usize::MAX);
+    pair.0.deliver(0, 1, 3);
+    assert_eq!(document(&pair, 300), Answer::Absent);
+    pair.0.settle();
+    assert_eq!(
+        document(&pair, 300),
+        Answer::One(Value::json(r#"{"new":1,"seen":1}"#))
     );
 }

@@ -18,7 +18,12 @@ pub(crate) struct Pair(pub(crate) Regions);
 impl Pair {
     /// `expires_after_ms` applies to the typed collections.
     pub(crate) fn new(expires_after_ms: Option<u64>) -> Pair {
-        let mut regions = Regions::announced(2);
+        Pair::among(2, expires_after_ms)
+    }
+
+    /// The first two of `count` regions.
+    pub(crate) fn among(count: usize, expires_after_ms: Option<u64>) -> Pair {
+        let mut regions = Regions::announced(count);
         regions.apply(
             0,
             Command::Level {
@@ -37,7 +42,7 @@ impl Pair {
             Policy::LastWriterWins,
             UpdateDelete::UpdateWins,
         ));
-        for place in 0..2 {
+        for place in 0..count {
             regions.apply(place, configure(collections.clone()));
         }
         Pair(regions)
