@@ -115,8 +115,10 @@ pub struct Merging {
     /// Its version is a [ledger note](crate::types::mixed::hidden_increments) with this written time, which makes the note lose.
     /// The entry keeps its own time, because point-in-time restores depend on that.
     pub ledger_note: Option<Timestamp>,
-    /// It removes this data as expired, and adds a ledger row for it.
+    /// It adds a ledger row for this data, which it or an earlier entry removed as expired.
     pub discarded: Option<Box<Discarded>>,
+    /// It found a Mixed key expired, and removes the old data itself.
+    pub clears_expired: bool,
 }
 
 /// A change of one slot.

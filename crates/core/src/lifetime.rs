@@ -7,6 +7,7 @@
 //! restores the data. Only garbage collection, or a write that cannot spare the data, makes the expiry final.
 
 mod discarded;
+mod lost_renewal;
 mod replacement;
 mod sparing;
 
@@ -76,6 +77,10 @@ impl Lifetime {
     /// Whether it includes no write that had no mark.
     pub(crate) fn is_recorded(self) -> bool {
         self.first > 0
+    }
+
+    fn overlaps(self, other: Lifetime) -> bool {
+        self.first <= other.last && other.first <= self.last
     }
 }
 
@@ -279,10 +284,9 @@ pub(crate) fn decide<S: ReadState>(
         .siblings
         .iter()
         .filter(|mark| !mark.expires_by(spares_until_ms));
+    let has_expired = root.expires().is_some_and(|expires| expires.at <= now_ms);
     let (first, last) = match joined_range(joined, time) {
-        _ if is_cleared || root.expires().is_some_and(|expires| expires.at <= now_ms) => {
-            (time, time)
-        }
+        _ if is_cleared || has_expired => (time, time),
         Some(joined) => joined,
         None if is_passive || has_unmarked_data(keyed, &root)? => (0, time),
         None => (time, time),
@@ -294,6 +298,7 @@ pub(crate) fn decide<S: ReadState>(
             is_passive,
         }),
         spares_until_ms,
+        clears_expired: is_cleared && has_expired,
         ..Merging::default()
     })
 }
@@ -333,7 +338,7 @@ fn renews(new: &Version, old: &Version, end: Option<Expires>, is_inherited: bool
 /// True in case of doubt, and therefore for all versions of earlier levels.
 fn shares_lifetime(new: &Version, old: &Version) -> bool {
     if let (Some(a), Some(b)) = (new.lifetime(), old.lifetime()) {
-        return a.first <= b.last && b.first <= a.last;
+        return a.overlaps(b);
     }
     new.provenance.level < Level::LIFETIMES
         || match &old.content {

@@ -25,10 +25,11 @@ pub struct RootWrite {
 }
 
 impl RootWrite {
-    /// `None` if the operation only changes elements, or removes an earlier lifetime.
+    /// `None` if the operation only changes elements, adds a ledger row, or removes an earlier lifetime.
     pub fn of(operation: &Operation, written_ms: u64) -> Option<RootWrite> {
         let writes = operation.writes.at(&Path::root());
-        if writes.is_empty() || operation.ends_one_lifetime() {
+        let is_note = operation.is_retraction() && operation.merging.discarded.is_some();
+        if writes.is_empty() || is_note || operation.ends_one_lifetime() {
             return None;
         }
         // A slice would keep the whole entry in memory.

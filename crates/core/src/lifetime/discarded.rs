@@ -103,7 +103,7 @@ impl Discarded {
     }
 
     /// `select` leaves only the discarded data in a copy of each slot.
-    fn read<S: ReadState>(
+    pub(super) fn read<S: ReadState>(
         state: &S,
         lens: &Lens<'_>,
         root: &SlotName,

@@ -25,6 +25,8 @@ pub(super) mod pb {
         pub(super) ledger_note: Option<u64>,
         #[prost(message, optional, boxed, tag = "6")]
         pub(super) discarded: Option<Box<Discarded>>,
+        #[prost(bool, tag = "7")]
+        pub(super) clears_expired: bool,
     }
 
     /// Data for the ledger row of a removal.
@@ -60,6 +62,7 @@ impl From<Merging> for Option<pb::Merging> {
             spares_until_ms,
             ledger_note,
             discarded,
+            clears_expired,
         } = merging;
         is_set.then(|| pb::Merging {
             lifetime: lifetime.map(Into::into),
@@ -68,6 +71,7 @@ impl From<Merging> for Option<pb::Merging> {
             spares_until_ms,
             ledger_note: ledger_note.map(|time| time.0),
             discarded: discarded.map(|data| Box::new(pb::Discarded::from(*data))),
+            clears_expired,
         })
     }
 }
@@ -83,6 +87,7 @@ impl From<pb::Merging> for Merging {
             discarded: message
                 .discarded
                 .map(|data| Box::new(Discarded::from(*data))),
+            clears_expired: message.clears_expired,
         }
     }
 }

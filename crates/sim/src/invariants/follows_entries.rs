@@ -6,7 +6,7 @@
 //!   had seen, each request's once ([`one_application`]).
 //! - The ledger has a row for each version that a concurrent one disagrees with; it names the smallest such.
 //!   A conflict that no policy decides is resolved by the first write that had seen both.
-//! - The ledger also has a row for each removal that names discarded data.
+//! - The ledger also has a row for each removal or note that names discarded data.
 //!
 //! Seen to fail: `Mischief::LoseSibling`, `Mischief::LoseRow`; and, by hand, an apply in core that does not
 //! look at narrowed contexts, and a ledger that notes of its first version only whether it creates.

@@ -316,6 +316,7 @@ impl Work<'_> {
                 merged.early += 1;
             } else {
                 let objections = self.objections(&entry, now)?;
+                let lost = self.lost_renewals(&entry)?;
                 self.apply_whole(&entry)?;
                 let mut hidden = std::mem::take(&mut self.tx.hidden_increments);
                 hidden.retain(|_| entry.changes_data());
@@ -329,6 +330,7 @@ impl Work<'_> {
                 self.conclude(entry, Some(sender), Some(frame.bytes().clone()))?;
                 if let Some(now) = now.filter(|now| self.may_retract(*now)) {
                     self.retract_twins(now)?;
+                    self.note_lost_renewals(now, lost)?;
                 }
                 self.apply_decided(&decided, now)?;
                 merged.applied += 1;

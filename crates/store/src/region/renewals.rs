@@ -1,11 +1,11 @@
-//! Protects expired data that another region may have renewed: a write spares it, or its removal adds a ledger row.
+//! Protects expired data that another region may have renewed: a write spares it, or its removal leads to a ledger row.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use atoll_core::intent::Intent;
 use atoll_core::lifetime::{Discarded, Outlived};
 use atoll_core::state::{ReadState as _, SlotName};
-use atoll_core::{Dot, Level, Timestamp, returning};
+use atoll_core::{Dot, Entry, Level, Path, Timestamp, returning, sweep};
 
 use super::Work;
 use crate::error::StoreError;
@@ -14,6 +14,9 @@ use crate::error::StoreError;
 pub(super) const DISCARDED_BYTES_MAX: usize = 4 << 20;
 /// How far the clock of a region that renews a key may be behind.
 const SKEW_MS: u64 = 10_000;
+
+/// The ledger rows to add, by the root of their key.
+type LostRenewals = BTreeMap<SlotName, Discarded>;
 
 impl Work<'_> {
     /// Whether a write leaves outlived data for a renewal that may still arrive. `spared` has the keys that were already read.
@@ -56,11 +59,59 @@ impl Work<'_> {
         } else {
             None
         };
-        Ok(discarded.map(|Discarded { version, value }| {
-            let value = value.filter(|value| value.data.len() <= *room_bytes);
-            *room_bytes -= value.as_ref().map_or(0, |value| value.data.len());
-            Box::new(Discarded { version, value })
-        }))
+        Ok(discarded.map(|data| Box::new(fit(data, room_bytes))))
+    }
+
+    /// The data that this region has renewed, and that another region's entry is about to remove as expired.
+    pub(super) fn lost_renewals(&self, entry: &Entry) -> Result<LostRenewals, StoreError> {
+        let (mut lost, mut room_bytes) = (LostRenewals::new(), DISCARDED_BYTES_MAX);
+        let is_own = |dot: Dot| {
+            sweep::responsible(dot.replica, &self.catalog.regions) == Some(self.me())
+                || dot.replica == self.me()
+        };
+        for removal in &entry.operations {
+            if self.catalog.level >= Level::LIFETIMES
+                && removal.removes_expired_key(entry)
+                && let Some(lens) = self.catalog.lens(&removal.collection)
+                && !lens.spec.data_type.purges_expired()
+                && let Some(data) = Discarded::renewed(&self.tx, &lens, entry, removal, is_own)?
+            {
+                lost.insert(removal.slot(&Path::root()), fit(data, &mut room_bytes));
+            }
+        }
+        Ok(lost)
+    }
+
+    /// The same for a carrier that is about to renew data which the store has removed. See [`Discarded::carried`].
+    pub(super) fn lost_carried_renewals(
+        &self,
+        carrier: &Entry,
+        original: Timestamp,
+    ) -> Result<LostRenewals, StoreError> {
+        let mut lost = LostRenewals::new();
+        for write in &carrier.operations {
+            if let Some(data) = Discarded::carried(&self.tx, carrier, write, original)? {
+                lost.insert(write.slot(&Path::root()), data);
+            }
+        }
+        Ok(lost)
+    }
+
+    /// Writes one entry with these rows, if there are any.
+    pub(super) fn note_lost_renewals(
+        &mut self,
+        now: Timestamp,
+        lost: LostRenewals,
+    ) -> Result<(), StoreError> {
+        if lost.is_empty() {
+            return Ok(());
+        }
+        let mut entry = self.next_reaction(now);
+        for (root, data) in lost {
+            let note = data.into_note(&entry, &root);
+            entry.operations.push(note);
+        }
+        self.originate_whole(entry).map(drop)
     }
 
     /// A region can renew a key only until its own clock reaches the expiry time, and its entries arrive in order.
@@ -91,4 +142,11 @@ impl Work<'_> {
         })?;
         Ok(logged.flatten().unwrap_or(truncated).millis())
     }
+}
+
+/// Omits the value if the entry has no room for it.
+fn fit(Discarded { version, value }: Discarded, room_bytes: &mut usize) -> Discarded {
+    let value = value.filter(|value| value.data.len() <= *room_bytes);
+    *room_bytes -= value.as_ref().map_or(0, |value| value.data.len());
+    Discarded { version, value }
 }

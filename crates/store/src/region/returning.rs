@@ -203,6 +203,7 @@ impl Work<'_> {
         let meanwhile = (old.drops.as_ref())
             .map(|drops| self.writes_beyond(drops, &old.dependencies))
             .transpose()?;
+        let original = old.returns.and(old.written).unwrap_or(old.time);
         let mut entry = returning::carry(&self.tx, self.next_entry(now), old, repeats, forks)?;
         if let Some(drops) = &mut entry.drops {
             drops.discarded = meanwhile.unwrap_or_default();
@@ -218,10 +219,12 @@ impl Work<'_> {
             self.tx.add_discounts(&mut entry)?;
         }
         let carried = entry.version_dot().replica;
+        let lost = self.lost_carried_renewals(&entry, original)?;
         let conflicts = self.originate_whole(entry)?;
         let hidden = std::mem::take(&mut self.tx.hidden_increments);
         self.retract_twins(now)?;
         self.note_hidden_increments(now, hidden, self.me(), Some(carried))?;
+        self.note_lost_renewals(now, lost)?;
         let recovery = Arc::make_mut(&mut self.recovery);
         recovery.returned += u64::from(is_of_client);
         recovery.conflicts += u64::from(conflicts > 0);

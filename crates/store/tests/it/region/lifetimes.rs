@@ -7,6 +7,7 @@ use atoll_core::{Content, Level, Policy, Timestamp, UpdateDelete, Value, types};
 use atoll_store::{Command, Upkeep, kinds, query, records};
 
 use super::commands::{all_types, at, configure, intent, key, name, patch, put};
+use super::recovery::{come_back, rows};
 use super::redis_clients::Pair;
 use super::regions::Regions;
 
@@ -58,8 +59,9 @@ fn collect_garbage(pair: &mut Pair, ms: u64) {
     assert_eq!(group.expired, 1);
 }
 
-/// The values in the ledger rows of expiries, on which both regions agree.
+/// The sorted values in the ledger rows of expiries, on which both regions agree.
 fn discarded(pair: &mut Pair) -> Vec<String> {
+    pair.0.settle();
     pair.0.settle();
     let [first, second] = [0, 1].map(|place: usize| {
         let (region, mut values) = (pair.0.seats[place].region(), Vec::<String>::new());
@@ -82,6 +84,7 @@ fn discarded(pair: &mut Pair) -> Vec<String> {
             },
         )
         .unwrap();
+        values.sort();
         values
     });
     assert_eq!(first, second);
@@ -252,7 +255,8 @@ fn a_write_during_catch_up_leaves_items_for_their_renewal() {
             pair.run(1, 250, &format!("{ttl}; {}", write.replace('#', "8")));
             assert_eq!(sum(&pair.read(1, 300, read)), 12, "{write}");
             assert_eq!(sum(&pair.merged(300, read)), 14, "{write}");
-            assert!(discarded(&mut pair).is_empty(), "{write}");
+            // Only the first write has removed an item.
+            assert_eq!(discarded(&mut pair).len(), 1, "{write}");
         }
     }
 }
@@ -368,7 +372,10 @@ fn a_write_that_cannot_spare_items_records_them() {
         pair.run(0, 90, &format!("pexpire {key} 900"));
         pair.0.deliver(0, 1, 1);
         pair.run(1, 250, catch_up);
-        assert_eq!(discarded(&mut pair), [expected]);
+        assert_eq!(
+            discarded(&mut pair),
+            [expected.replace('2', "1"), expected.to_owned()]
+        );
     }
 }
 
@@ -379,7 +386,7 @@ fn a_set_spares_an_increment_that_awaits_a_renewal() {
     pair.0.deliver(0, 1, 1);
     pair.run(1, 250, "set k 9");
     assert_eq!(sum(&pair.merged(300, "get k")), 11);
-    assert!(discarded(&mut pair).is_empty());
+    assert_eq!(discarded(&mut pair), [r#"{"string":"1"}"#]);
 }
 
 #[test]
@@ -509,4 +516,48 @@ fn the_delete_that_precedes_a_write_reveals_no_expired_field() {
         document(&pair, 300),
         Answer::One(Value::json(r#"{"new":1,"seen":1}"#))
     );
+}
+
+#[test]
+fn a_write_to_a_key_that_was_renewed_elsewhere_records_the_removed_items() {
+    for (key, write, read) in TYPES {
+        for renewal in [format!("pexpire {key} 900"), format!("persist {key}")] {
+            let mut pair = recreated(key, write);
+            pair.run(0, 90, &renewal);
+            assert_eq!(sum(&pair.merged(300, read)), 6, "{write}");
+            let mut items = discarded(&mut pair).concat();
+            items.retain(|digit| "1234".contains(digit));
+            assert_eq!(items, "1", "{write}");
+        }
+    }
+}
+
+#[test]
+fn an_ordinary_expiry_gets_no_row() {
+    for (key, write, _) in TYPES {
+        for (ms, line) in [
+            (90, format!("pexpire {key} 50")),
+            (150, write.replace('#', "8")),
+            (250, write.replace('#', "8")),
+        ] {
+            let mut pair = recreated(key, write);
+            pair.run(0, ms, &line);
+            assert!(discarded(&mut pair).is_empty(), "{write}; {line}");
+        }
+    }
+}
+
+#[test]
+fn the_renewal_of_an_evicted_region_gets_a_row_if_its_items_are_gone() {
+    for key in ["k", "s:k"] {
+        for (written_ms, count) in [(50, 0_usize), (200, 1)] {
+            let mut pair = Pair::new(None);
+            pair.run(0, 10, &format!("sadd {key} 1; pexpire {key} 90"));
+            pair.0.settle();
+            pair.run(1, 90, &format!("pexpire {key} 900; persist {key}"));
+            pair.run(0, written_ms, &format!("sadd {key} 4"));
+            come_back(&mut pair.0);
+            assert_eq!(rows(&pair.0), vec!["k update-delete"; count], "{key}");
+        }
+    }
 }
