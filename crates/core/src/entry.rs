@@ -117,8 +117,8 @@ pub struct Merging {
     pub ledger_note: Option<Timestamp>,
     /// It adds a ledger row for this data, which it or an earlier entry removed as expired.
     pub discarded: Option<Box<Discarded>>,
-    /// It found a Mixed key expired, and removes the old data itself.
-    pub clears_expired: bool,
+    /// It starts to remove a wholly expired key for a write. This is the key's [latest creation](crate::Slot::latest_creation).
+    pub clears_expired: Option<u64>,
 }
 
 /// A change of one slot.

@@ -298,7 +298,7 @@ pub(crate) fn decide<S: ReadState>(
             is_passive,
         }),
         spares_until_ms,
-        clears_expired: is_cleared && has_expired,
+        clears_expired: root.latest_creation().filter(|_| is_cleared && has_expired),
         ..Merging::default()
     })
 }

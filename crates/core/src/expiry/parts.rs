@@ -14,6 +14,8 @@ use crate::{Operation, Path, Slot, SlotWrite, VersionVector};
 pub struct ExpiredKey {
     /// Its root slot.
     pub root: SlotName,
+    /// Its [latest creation](Slot::latest_creation), if the whole key is removed.
+    pub created: Option<u64>,
     at_ms: u64,
     /// Set if only an outlived part of the key is removed.
     covered: Option<VersionVector>,
@@ -47,6 +49,7 @@ impl ExpiredKey {
             .at;
         slot.siblings.iter().all(is_mark).then(|| ExpiredKey {
             root: root.clone(),
+            created: slot.latest_creation().filter(|_| outlived.is_none()),
             at_ms,
             covered: outlived.and_then(Outlived::covered).cloned(),
         })

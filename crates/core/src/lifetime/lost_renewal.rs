@@ -4,22 +4,20 @@
 //!
 //! Invariant: a note carries the whole row and changes no slot, so it commutes with every other entry.
 
-use std::collections::BTreeMap;
-
-use super::{Discarded, Lifetime};
-use crate::counter::{Counter, Floor};
+use super::{Discarded, Lifetime, covered_floors, joined_range};
+use crate::counter::Counter;
 use crate::retries::{Retracted, Retraction, is_mark};
 use crate::slot::Partner;
 use crate::state::{ReadState, SlotName};
 use crate::view::Lens;
-use crate::{Dot, Entry, Operation, Path, SlotWrite, Timestamp, Version, returning};
+use crate::{Dot, Entry, Operation, Path, Slot, Timestamp, Version, returning};
 
-impl Operation {
-    /// Whether it removes a key that its origin found wholly expired. In a carrier, the removal of one lifetime looks the same.
+impl Slot {
+    /// The hybrid time of the latest creation among a root's marks, or 0 if none was recorded. `None` without marks.
     #[must_use]
-    pub fn removes_expired_key(&self, entry: &Entry) -> bool {
-        self.merging.clears_expired
-            || (self.is_expiry() && (self.context.is_none() || entry.returns.is_some()))
+    pub fn latest_creation(&self) -> Option<u64> {
+        let marks = self.siblings.iter().filter(|version| is_mark(version));
+        joined_range(marks, 0).map(|(_, last)| last)
     }
 }
 
@@ -35,6 +33,9 @@ impl Discarded {
         removal: &Operation,
         is_own: impl Fn(Dot) -> bool,
     ) -> Result<Option<Discarded>, S::Error> {
+        let Some(created) = removal.merging.clears_expired else {
+            return Ok(None);
+        };
         let root = removal.slot(&Path::root());
         let marks = state.slot(&root)?;
         let seen = removal.context.as_ref().unwrap_or(&entry.dependencies);
@@ -53,18 +54,19 @@ impl Discarded {
         {
             return Ok(None);
         }
-        let mut resets = BTreeMap::<Path, Vec<Floor>>::new();
-        for write in removal.writes.without_versions() {
-            if let SlotWrite::Reset { path, floors } = &*write {
-                resets.insert(path.clone(), floors.clone());
-            }
-        }
+        let is_same_lifetime = marks
+            .siblings
+            .iter()
+            .any(|mark| renews(mark) && mark.lifetime().is_none_or(|own| own.first <= created));
         let (outlived, mut has_data) = (marks.outlived(removed_ms), false);
         let discarded = Discarded::read(state, lens, &root, |path, slot| {
             if let Some(outlived) = &outlived {
                 outlived.hide(path, slot);
             }
-            keep_reset_part(&mut slot.counter, &resets.remove(path).unwrap_or_default());
+            // An origin's sum cannot be split, so the row also shows increments that survive.
+            if !is_same_lifetime && covered_floors(seen, slot).is_empty() {
+                slot.counter = Counter::default();
+            }
             if path.is_root() {
                 slot.siblings.retain(renews);
             } else {
@@ -115,20 +117,4 @@ impl Discarded {
         note.merging.discarded = Some(Box::new(self));
         note
     }
-}
-
-/// Leaves only the increments that a reset to `floors` removes.
-fn keep_reset_part(counter: &mut Counter, floors: &[Floor]) {
-    let sums = &mut counter.contributions;
-    sums.retain_mut(|sum| {
-        let Some(floor) = floors.iter().find(|floor| floor.replica == sum.replica) else {
-            return false;
-        };
-        (sum.position, sum.total, sum.fraction) = (floor.position, floor.total, floor.fraction);
-        sum.position > sum.floor
-    });
-    counter.discounts.retain(|discount| {
-        sums.iter()
-            .any(|sum| sum.replica == discount.replica && discount.position <= sum.position)
-    });
 }

@@ -25,8 +25,8 @@ pub(super) mod pb {
         pub(super) ledger_note: Option<u64>,
         #[prost(message, optional, boxed, tag = "6")]
         pub(super) discarded: Option<Box<Discarded>>,
-        #[prost(bool, tag = "7")]
-        pub(super) clears_expired: bool,
+        #[prost(fixed64, optional, tag = "7")]
+        pub(super) clears_expired: Option<u64>,
     }
 
     /// Data for the ledger row of a removal.

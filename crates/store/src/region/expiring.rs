@@ -205,11 +205,16 @@ impl Work<'_> {
                 } else {
                     self.split_removal(&root, None, &mut large)?
                 };
+                let is_first_part = last_part.is_none();
                 let mut operation = match last_part {
                     Some(operation) => operation,
                     None => expiry::make_way(&self.tx, &root, expires.at, purges)
                         .map_err(Failure::State)?,
                 };
+                if is_first_part && !purges && self.catalog.level >= Level::LIFETIMES {
+                    let marks = self.tx.slot(&root).map_err(Failure::State)?;
+                    operation.merging.clears_expired = marks.latest_creation();
+                }
                 operation.merging.counts_deletes =
                     purges && self.catalog.level >= Level::DELETED_FIELDS;
                 operation.merging.discarded = self

@@ -147,11 +147,12 @@ impl Work<'_> {
         mut apply: impl FnMut(&mut Self, Operation) -> Result<(), StoreError>,
     ) -> Result<(), StoreError> {
         for key in keys {
-            let mut next = Some(Path::root());
+            let (mut next, mut created) = (Some(Path::root()), key.created);
             while let Some(after) = next {
                 self.tx.spill()?;
                 let page = self.read_part(&key.root, &after)?;
-                if let Some(part) = key.part(&page.slots, Values::Leave) {
+                if let Some(mut part) = key.part(&page.slots, Values::Leave) {
+                    part.merging.clears_expired = created.take();
                     apply(self, part)?;
                 }
                 next = page.next;

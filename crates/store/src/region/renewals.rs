@@ -70,10 +70,8 @@ impl Work<'_> {
                 || dot.replica == self.me()
         };
         for removal in &entry.operations {
-            if self.catalog.level >= Level::LIFETIMES
-                && removal.removes_expired_key(entry)
+            if removal.merging.clears_expired.is_some()
                 && let Some(lens) = self.catalog.lens(&removal.collection)
-                && !lens.spec.data_type.purges_expired()
                 && let Some(data) = Discarded::renewed(&self.tx, &lens, entry, removal, is_own)?
             {
                 lost.insert(removal.slot(&Path::root()), fit(data, &mut room_bytes));

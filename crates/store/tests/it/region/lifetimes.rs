@@ -45,6 +45,17 @@ fn sum(items: &str) -> u64 {
         .sum()
 }
 
+/// What the row of the first write in [`recreated`] shows after a renewal: item 1, or all that was incremented.
+fn renewed_item(write: &str) -> &'static str {
+    if write.starts_with("zincrby") {
+        "12"
+    } else if write.contains("incrby") {
+        "3"
+    } else {
+        "1"
+    }
+}
+
 fn collect_garbage(pair: &mut Pair, ms: u64) {
     pair.0.tell_stable(0);
     let region = pair.0.seats[0].region();
@@ -372,10 +383,12 @@ fn a_write_that_cannot_spare_items_records_them() {
         pair.run(0, 90, &format!("pexpire {key} 900"));
         pair.0.deliver(0, 1, 1);
         pair.run(1, 250, catch_up);
-        assert_eq!(
-            discarded(&mut pair),
-            [expected.replace('2', "1"), expected.to_owned()]
-        );
+        let mut all = [
+            expected.replace('2', renewed_item(write)),
+            expected.to_owned(),
+        ];
+        all.sort();
+        assert_eq!(discarded(&mut pair), all);
     }
 }
 
@@ -386,7 +399,7 @@ fn a_set_spares_an_increment_that_awaits_a_renewal() {
     pair.0.deliver(0, 1, 1);
     pair.run(1, 250, "set k 9");
     assert_eq!(sum(&pair.merged(300, "get k")), 11);
-    assert_eq!(discarded(&mut pair), [r#"{"string":"1"}"#]);
+    assert_eq!(discarded(&mut pair), [r#"{"string":"3"}"#]);
 }
 
 #[test]
@@ -527,7 +540,7 @@ fn a_write_to_a_key_that_was_renewed_elsewhere_records_the_removed_items() {
             assert_eq!(sum(&pair.merged(300, read)), 6, "{write}");
             let mut items = discarded(&mut pair).concat();
             items.retain(|digit| "1234".contains(digit));
-            assert_eq!(items, "1", "{write}");
+            assert_eq!(items, renewed_item(write), "{write}");
         }
     }
 }
