@@ -43,7 +43,7 @@ pub fn check_size(bytes: u64, update: &updates::Checked) -> Result<(), Rejection
 }
 
 /// Refuses `more` bytes that would make a text too large.
-pub(crate) fn check_room(bytes: u64, more: usize) -> Result<(), Rejection> {
+pub fn check_room(bytes: u64, more: usize) -> Result<(), Rejection> {
     if bytes + more as u64 > TEXT_BYTES_MAX as u64 {
         return Err(Rejection::TooLarge(
             "the text would exceed the 16 MiB limit; delete some content, or start a new text"

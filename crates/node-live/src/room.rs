@@ -12,6 +12,7 @@ use futures_util::future::BoxFuture;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
 
+use atoll_core::intent::Rejection;
 use atoll_core::text::{self, Change, FOLDED_AT, Fold, Notice};
 
 use super::close::{Close, Code};
@@ -20,7 +21,7 @@ use super::outbox::{Outbox, Told};
 use super::rooms::{Rooms, Seat};
 use atoll_node_data::yjs::shape::Typed;
 use atoll_node_data::yjs::updates::{self, Checked, SMALL_BYTES};
-use atoll_node_data::yjs::{check_size, folding};
+use atoll_node_data::yjs::{check_room, check_size, folding};
 use atoll_node_data::{Data, DataError, Text};
 
 /// An empty room waits so long for a client that only reconnects.
@@ -57,6 +58,14 @@ pub(super) struct Pending {
     pub(super) _permit: OwnedSemaphorePermit,
 }
 
+/// A former member whose update did not fit. Deleted content counts until the next whole fold, so that fold decides the close code.
+struct Oversized {
+    outbox: Outbox,
+    /// The update, and those that were queued before it.
+    needed_bytes: usize,
+    rejection: Rejection,
+}
+
 pub(super) struct Room {
     text: Text,
     events: mpsc::UnboundedSender<Event>,
@@ -73,6 +82,7 @@ pub(super) struct Room {
     last_written: Option<(MemberId, Bytes)>,
     typed: VecDeque<Typed>,
     folding: Option<BoxFuture<'static, Option<u64>>>,
+    oversized: Vec<Oversized>,
     writes_since_fold: usize,
     /// When the first write was made that no whole of this room has.
     unfolded_since: Option<Instant>,
@@ -98,6 +108,7 @@ impl Room {
             last_written: None,
             typed: VecDeque::new(),
             folding: None,
+            oversized: Vec::new(),
             writes_since_fold: 0,
             unfolded_since: None,
             looking: None,
@@ -177,10 +188,7 @@ impl Room {
             Event::Leave(member) => drop(self.leave(member)),
             Event::Measured(bytes) => self.bytes = bytes,
             Event::Update(pending) if self.members.contains_key(&pending.from) => {
-                match self.check(&pending.update) {
-                    Ok(()) => self.queue.push_back(pending),
-                    Err(close) => self.remove(pending.from, &close),
-                }
+                self.enqueue(pending);
             }
             Event::Cursors(member, states, _permit) if self.members.contains_key(&member) => {
                 let now = Instant::now();
@@ -199,17 +207,25 @@ impl Room {
         }
     }
 
-    fn check(&mut self, update: &Checked) -> Result<(), Close> {
-        let waiting: u64 = self
-            .queue
-            .iter()
-            .map(|pending| pending.update.bytes.len() as u64)
-            .sum();
-        if let Err(rejection) = check_size(self.bytes + waiting, update) {
-            // What was deleted counts until there is a whole.
-            self.start_fold(Some(Fold::Whole));
-            return Err(DataError::from(rejection).into());
+    fn enqueue(&mut self, pending: Box<Pending>) {
+        let waiting: usize = self.queue.iter().map(|one| one.update.bytes.len()).sum();
+        if let Err(rejection) = check_size(self.bytes + waiting as u64, &pending.update) {
+            if let Some(outbox) = self.leave(pending.from) {
+                self.oversized.push(Oversized {
+                    outbox,
+                    needed_bytes: waiting + pending.update.bytes.len(),
+                    rejection,
+                });
+            }
+            return;
         }
+        match self.check_client_id(&pending.update) {
+            Ok(()) => self.queue.push_back(pending),
+            Err(close) => self.remove(pending.from, &close),
+        }
+    }
+
+    fn check_client_id(&mut self, update: &Checked) -> Result<(), Close> {
         let Some(first) = update.first else {
             return Ok(());
         };
@@ -299,7 +315,7 @@ impl Room {
     }
 
     fn fold(&mut self, wants_whole: bool) {
-        if wants_whole && self.unfolded_since.is_some() {
+        if !self.oversized.is_empty() || (wants_whole && self.unfolded_since.is_some()) {
             self.start_fold(Some(Fold::Whole));
         } else if self.writes_since_fold > FOLDED_AT {
             self.start_fold(None);
@@ -312,8 +328,16 @@ impl Room {
             if wanted.is_some() {
                 self.unfolded_since = self.queue.front().map(|_| Instant::now());
             }
-            let text = self.text.clone();
-            self.folding = Some(Box::pin(async move { folding::fold(&text, wanted).await }));
+            let (text, oversized) = (self.text.clone(), std::mem::take(&mut self.oversized));
+            self.folding = Some(Box::pin(async move {
+                let folded = folding::fold(&text, wanted).await;
+                for one in oversized {
+                    let close = retry_close(folded.as_ref().copied(), one.needed_bytes)
+                        .unwrap_or_else(|| DataError::from(one.rejection).into());
+                    one.outbox.tell(Told::Removed(Box::new(close)));
+                }
+                folded.ok()
+            }));
         }
     }
 
@@ -412,6 +436,16 @@ impl Room {
     }
 }
 
+/// Makes a client reconnect and send its update again, unless the fold shows that the update cannot fit.
+fn retry_close(folded: Result<u64, &DataError>, needed_bytes: usize) -> Option<Close> {
+    match folded {
+        Ok(bytes) => check_room(bytes, needed_bytes).is_ok().then(|| {
+            Code::Busy.because("the text was compacted to make room for the update; reconnect")
+        }),
+        Err(error) => folding::retry_advice(error).map(|advice| Code::Busy.because(advice)),
+    }
+}
+
 /// Ends when the work does, which is gone then; never while there is none.
 async fn end_of<T>(work: &mut Option<BoxFuture<'static, T>>) -> T {
     let Some(under_way) = work else {
@@ -420,4 +454,24 @@ async fn end_of<T>(work: &mut Option<BoxFuture<'static, T>>) -> T {
     let result = under_way.await;
     *work = None;
     result
+}
+
+#[cfg(test)]
+mod tests {
+    use atoll_node_data::WriteError;
+    use atoll_node_data::memory::MemoryError;
+
+    use super::*;
+
+    #[test]
+    fn an_update_is_too_large_only_if_no_compaction_can_make_room() {
+        let code = |folded: Result<u64, DataError>| {
+            retry_close(folded.as_ref().copied(), 2 << 20).map(|close| close.code)
+        };
+        assert_eq!(code(Ok(15 << 20)), None);
+        assert_eq!(code(Err(DataError::NotMerged)), None);
+        assert_eq!(code(Ok(14 << 20)), Some(Code::Busy));
+        assert_eq!(code(Err(MemoryError::Busy.into())), Some(Code::Busy));
+        assert_eq!(code(Err(WriteError::LeaderLost.into())), Some(Code::Busy));
+    }
 }

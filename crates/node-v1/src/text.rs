@@ -152,13 +152,21 @@ pub(super) async fn asked(
         .await?
         .map_err(Rejection::from)?;
     let me = node.replica();
-    let ((mut bytes, mut fold), _) = text
+    let ((mut bytes, due), _) = text
         .read(move |reader| Ok((reader.text.bytes(), reader.text.due(me))))
         .await?;
     // What was deleted counts until there is a whole.
-    fold = yjs::check_size(bytes, &update).map_or(Some(text::Fold::Whole), |()| fold);
+    let is_full = yjs::check_size(bytes, &update).is_err();
+    let fold = is_full.then_some(text::Fold::Whole).or(due);
     if fold.is_some() {
-        bytes = folding::fold(text, fold).await.unwrap_or(bytes);
+        match folding::fold(text, fold).await {
+            Ok(folded_bytes) => bytes = folded_bytes,
+            Err(error) => {
+                if is_full && let Some(advice) = folding::retry_advice(&error) {
+                    return Err(Refused::new(Reason::Overloaded, advice));
+                }
+            }
+        }
     }
     yjs::check_size(bytes, &update)?;
     Ok(Asked::Change(Change::Update(update.bytes)))

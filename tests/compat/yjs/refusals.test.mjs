@@ -155,9 +155,19 @@ describe("closed with a code and a reason", () => {
     writer.text.insert(0, "x".repeat(15 << 20));
     await writer.synced();
     const more = typed("y".repeat(2 << 20));
-    const post = () => ask("POST", `${keyAt(eu, "full")}/ops`, more, { "content-type": "application/octet-stream" });
-    const socket = await bare(live(eu, "pads/full"));
-    socket.send(updateMessage(more));
+    // On a busy machine, the compaction that precedes each decision can time out.
+    /** @type {(reason: string) => boolean} */
+    const isPostponed = (reason) => reason.includes("could not be compacted");
+    const post = () => until("the text is compacted", async () => {
+      const answer = await ask("POST", `${keyAt(eu, "full")}/ops`, more, { "content-type": "application/octet-stream" });
+      return !(answer.status === 503 && isPostponed(answer.json.detail)) && answer;
+    }, 240);
+    const socket = await until("the text is compacted", async () => {
+      const attempt = await bare(live(eu, "pads/full"));
+      attempt.send(updateMessage(more));
+      const { code, reason } = await attempt.closed;
+      return !(code === 1013 && isPostponed(reason)) && attempt;
+    }, 240);
     await closed(socket, 1009, /16 MiB/);
     assert.equal((await post()).status, 413);
     writer.text.delete(0, 14 << 20);
@@ -170,8 +180,11 @@ describe("closed with a code and a reason", () => {
     const [writer, deaf] = await Promise.all([open("Hocuspocus", eu, "loud"), bare(live(eu, "pads/loud"))]);
     deaf.send(encoded(3));
     deaf.pause();
-    for (let n = 0; n < 28; n++) {
-      writer.text.insert(0, "x".repeat(1 << 19));
+    // The first update fills the kernel's buffers. Few follow, because a send that is blocked for 20 s also closes the socket.
+    for (const length of [9 << 20, 2 << 20, 3 << 20, 1]) {
+      // It cannot see the node's pings, and must not count as idle.
+      deaf.pong();
+      writer.text.insert(0, "x".repeat(length));
       await writer.synced();
     }
     deaf.resume();

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use atoll_api::http::Reason;
 use atoll_core::intent::{Intent, Precondition, Rejection};
 use atoll_core::text::Fold;
 use atoll_core::{Timestamp, view};
@@ -18,7 +19,7 @@ const PURGE_PAUSE: Duration = Duration::from_millis(200);
 /// Makes the fold that is `wanted`, or else the one that is due. Answers with the bytes of the text afterwards.
 ///
 /// A fold that fails changes nothing, and the next one does its work.
-pub async fn fold(text: &Text, wanted: Option<Fold>) -> Option<u64> {
+pub async fn fold(text: &Text, wanted: Option<Fold>) -> Result<u64, DataError> {
     let folded = Box::pin(attempt(text, wanted)).await;
     match &folded {
         Err(error @ (DataError::NotMerged | DataError::Storage(_))) => {
@@ -29,7 +30,28 @@ pub async fn fold(text: &Text, wanted: Option<Fold>) -> Option<u64> {
         }
         Ok(_) => {}
     }
-    folded.ok()
+    folded
+}
+
+/// What to tell a client whose update did not fit, if a later [`fold`] can succeed where this one failed.
+///
+/// The fold's own error would mislead: even if its outcome is unknown, the client's update was not written.
+pub fn retry_advice(error: &DataError) -> Option<String> {
+    let reason = error.reason();
+    let is_temporary = matches!(
+        reason,
+        Reason::Overloaded
+            | Reason::TooManyRequests
+            | Reason::NoLeader
+            | Reason::OutcomeUnknown
+            | Reason::Draining
+            | Reason::Joining
+            | Reason::RolledBack
+            | Reason::ClockSkew
+            | Reason::DiskFull
+            | Reason::StorageFailed
+    );
+    is_temporary.then(|| format!("the update was not written, because the full text could not be compacted ({reason:?}); try again"))
 }
 
 async fn attempt(text: &Text, wanted: Option<Fold>) -> Result<u64, DataError> {
