@@ -5,12 +5,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use atoll_node::{Node, NodeConfig, Running};
-use atoll_testkit::{Port, copy_directory};
+use atoll_testkit::{Port, copy_directory, until};
 use reqwest::{Client, RequestBuilder};
 use serde_json::{Value, json};
 use tempfile::TempDir;
-
-use crate::support::until;
 
 const HEARS_WITHIN: Duration = Duration::from_secs(5);
 const EVERY: Duration = Duration::from_millis(25);
@@ -160,10 +158,11 @@ async fn the_largest_batch_gets_to_the_followers() {
     // A busy machine's disk counts as slow, so the default timeout would end every attempt.
     let batch = batch.header("atoll-timeout", "60s");
     // On a busy machine, the leader can change while the batch is replicated.
-    until("the batch commits", async || {
+    let four_attempts = Duration::from_secs(240);
+    until("the batch commits", four_attempts, async || {
         let (status, reason) = once_led(batch.try_clone().unwrap()).await;
         assert!(matches!(status, 200 | 503), "{reason}");
-        status == 200
+        (status == 200).then_some(())
     })
     .await;
     stop(eu).await;

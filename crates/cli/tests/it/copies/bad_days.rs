@@ -342,10 +342,24 @@ async fn a_later_delete_stays_when_the_store_has_forgotten_it() {
         (store.ok("eu POST /v1/admin/comparisons {}").await["slots"] == 0).then_some(())
     })
     .await;
-    let undo = "atoll restore --backup good --collection pages";
+    let undo = "restore --backup good --collection pages";
+    let keeping = format!("{undo} --keep-after {after}");
+    // The restore is rightly rejected if it starts more than `retention.changes` after the backup.
+    until("a restore follows its backup in time", async || {
+        number += 1;
+        store.atoll(&format!("backup create n{number}"));
+        let output = store.dev.run(&Vec::from_iter(keeping.split(' ')));
+        let errors = String::from_utf8_lossy(&output.stderr);
+        assert!(
+            output.status.success() || errors.contains("reappear"),
+            "{errors}"
+        );
+        output.status.success().then_some(())
+    })
+    .await;
     store
         .play(&format!(
-            "atoll backup create\n {undo} --keep-after {after}\n eu GET pages/keys/a => 404\n {undo}\n eu GET pages/keys/a => 200"
+            "eu GET pages/keys/a => 404\n atoll {undo}\n eu GET pages/keys/a => 200"
         ))
         .await;
 }

@@ -45,7 +45,12 @@ impl Bucket {
             })
             .collect();
         if variables.is_empty() {
-            assert_eq!(server.wait().unwrap().code(), Some(CANNOT_INSTALL));
+            let code = server.wait().unwrap().code();
+            assert_eq!(
+                code,
+                Some(CANNOT_INSTALL),
+                "`scripts/buckets {kind}` failed; see its output"
+            );
             atoll_testkit::skip(&format!("`scripts/buckets {kind}` lacks its installer"));
             return None;
         }

@@ -157,6 +157,8 @@ async fn hot_keys_never_conflict_at_home_also_while_the_homes_change() {
                 &format!("type: Register, writes: {{at: Home, home: {{regions: [{homes}]}}}}"),
             ),
         ])
+        // No region fails here, so one that the load delays must not count as unreachable.
+        .replace("failoverAfter: 2s", "failoverAfter: 30s")
     };
     let store = Store::start_with(&with("eu, us"), &["--wan", "80ms"]).await;
     let seconds = |seconds| tokio::time::sleep(Duration::from_secs(seconds));
