@@ -126,7 +126,7 @@ impl Data {
     /// The leader's answer to a write that a follower sent; `None` when the message cannot be read.
     pub async fn serve_write(&self, message: Bytes) -> Option<Bytes> {
         // Each follower admits as much as the leader has memory for.
-        let bytes = memory::WRITE_COPIES * message.len();
+        let bytes = memory::write_bytes(message.len());
         let _memory = if bytes > memory::SMALL_BYTES {
             match Box::pin(self.memory().admit(memory::Pool::Requests, bytes)).await {
                 Ok(reservation) => Some(reservation),

@@ -29,6 +29,8 @@ pub const WAIT: Duration = Duration::from_secs(10);
 pub const SMALL_BYTES: usize = 2 << 20;
 /// Copies of a write that exist at once: as received, as parsed, as a command, and in the write-ahead log.
 pub const WRITE_COPIES: usize = 4;
+/// The largest atomic write. Only bulk requests of independent writes are larger.
+const COMMAND_BYTES_MAX: usize = 16 << 20;
 /// What one semaphore permit stands for.
 const UNIT_BYTES: usize = 1 << 10;
 
@@ -85,6 +87,17 @@ pub enum MemoryError {
         limit_bytes: usize,
         needed_bytes: usize,
     },
+}
+
+/// The memory to reserve for a write request of this size.
+///
+/// A large command outgrows apply's pool and RocksDB's write buffers, which doubles its copies: it is read back from the Raft log,
+/// becomes a log entry, and is committed both as that entry and as slots.
+pub fn write_bytes(request_bytes: usize) -> usize {
+    if request_bytes <= SMALL_BYTES {
+        return WRITE_COPIES * request_bytes;
+    }
+    WRITE_COPIES * request_bytes.max(2 * request_bytes.min(COMMAND_BYTES_MAX))
 }
 
 impl MemoryBudget {

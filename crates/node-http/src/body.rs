@@ -8,7 +8,7 @@ use http_body::Body as _;
 use http_body_util::BodyExt;
 
 use atoll_api::http::{Reason, media_type};
-use atoll_node_host::memory::{Pool, Reservation, WRITE_COPIES};
+use atoll_node_host::memory::{Pool, Reservation, write_bytes};
 
 use super::media::Media;
 use super::problem::Refused;
@@ -33,6 +33,11 @@ impl Held {
     pub fn release(&mut self) {
         drop(self.share.take());
     }
+
+    /// Frees a body that has been parsed. The reservation remains for the parsed request.
+    pub fn into_share(self) -> Option<Reservation> {
+        self.share
+    }
 }
 
 impl Deref for Held {
@@ -46,7 +51,7 @@ impl Deref for Held {
 pub async fn read(http: &Http, body: Body, bytes_max: usize) -> Result<Held, Refused> {
     let mut held = receive(http, body, bytes_max).await?;
     if held.len() > UNCOUNTED_BYTES {
-        let (data, mut bytes) = (http.data(), WRITE_COPIES * held.len());
+        let (data, mut bytes) = (http.data(), write_bytes(held.len()));
         if bytes < TREE_BYTES_MAX {
             let tree_bytes = data.work().run_here(|| depth::tree_bytes(&held.bytes));
             bytes = tree_bytes.clamp(bytes, TREE_BYTES_MAX);

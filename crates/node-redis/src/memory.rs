@@ -3,7 +3,9 @@
 use bytes::Bytes;
 
 use atoll_core::types::mixed::Batch;
-use atoll_node_host::memory::{MemoryBudget, MemoryError, Pool, Reservation, WRITE_COPIES};
+use atoll_node_host::memory::{
+    MemoryBudget, MemoryError, Pool, Reservation, WRITE_COPIES, write_bytes,
+};
 
 /// So much is every connection's own: large ones never keep small ones out.
 pub(crate) const UNCOUNTED_BYTES: usize = 64 << 10;
@@ -31,18 +33,28 @@ impl Share {
     }
 }
 
-/// Waits for the memory to log a batch.
+/// Waits for the memory of the arguments of scripts, whose writes are admitted separately.
 pub(crate) async fn admit_write(
     budget: &MemoryBudget,
     batch: &Batch,
 ) -> Result<Option<Reservation>, MemoryError> {
-    admit_write_from(Pool::Requests, budget, batch).await
+    admit(Pool::Requests, budget, batch, |bytes| WRITE_COPIES * bytes).await
 }
 
+/// Waits for the memory to log and apply a batch.
 pub(crate) async fn admit_write_from(
     pool: Pool,
     budget: &MemoryBudget,
     batch: &Batch,
+) -> Result<Option<Reservation>, MemoryError> {
+    admit(pool, budget, batch, write_bytes).await
+}
+
+async fn admit(
+    pool: Pool,
+    budget: &MemoryBudget,
+    batch: &Batch,
+    estimate: fn(usize) -> usize,
 ) -> Result<Option<Reservation>, MemoryError> {
     let bytes: usize = batch
         .calls
@@ -52,7 +64,7 @@ pub(crate) async fn admit_write_from(
     if bytes <= UNCOUNTED_BYTES {
         return Ok(None);
     }
-    let admitted = Box::pin(budget.admit(pool, WRITE_COPIES * bytes));
+    let admitted = Box::pin(budget.admit(pool, estimate(bytes)));
     admitted.await.map(Some)
 }
 

@@ -41,15 +41,17 @@ pub(crate) async fn batch(http: V1, request: Request) -> Answer {
     let body = body::read_json(&http, &head.media, body, REQUEST_BYTES_MAX, depth_max).await?;
     let work = http.data().work();
     let BatchItems { mut operations } = work.run_sized(body.len(), || json::shape(&body))?;
+    let body_bytes = body.len();
+    let _memory = body.into_share();
     check_count(operations.len())?;
     let chosen = choose_key(&http, &mut operations)?;
     head.generates_key = chosen.is_some();
     let intents = |catalog: &Catalog| {
         let made = operations.iter().enumerate().map(|(index, operation)| {
-            intent(&http, &head, catalog, operation, body.len())
+            intent(&http, &head, catalog, operation, body_bytes)
                 .map_err(|refused| refused.operation(index))
         });
-        work.run_sized(body.len(), || {
+        work.run_sized(body_bytes, || {
             made.collect::<Result<Vec<Intent>, Refused>>()
         })
     };

@@ -93,8 +93,24 @@ async fn the_largest_upload_succeeds_beside_a_stalled_one() {
     let (_stalled, mut second) = (upload().unwrap(), upload().unwrap());
     assert_eq!(upload().unwrap_err(), MemoryError::Busy);
     assert!(second.try_resize(63 * MIB));
-    let write = budget.admit_replacing(Pool::Requests, WRITE_COPIES * 63 * MIB, Some(second));
+    let write = budget.admit_replacing(Pool::Requests, write_bytes(63 * MIB), Some(second));
     assert!(write.await.is_ok());
+}
+
+#[tokio::test(start_paused = true)]
+async fn interleaved_uploads_that_overfill_the_pool_do_not_block_each_other() {
+    for (mib, served) in [(8, 17), (16, 8)] {
+        let budget = limited(512);
+        let mut uploads = Vec::from_iter((0..50).map(|_| budget.empty(Pool::Clients)));
+        for arrived in 1..=mib {
+            uploads.retain_mut(|upload| upload.resize_or_reject(arrived * MIB).is_ok());
+        }
+        assert_eq!(uploads.len(), served);
+        for _upload in uploads {
+            let write = budget.admit(Pool::Requests, write_bytes(mib * MIB)).await;
+            assert_eq!(write.unwrap().bytes(), 8 * mib * MIB);
+        }
+    }
 }
 
 #[test]
