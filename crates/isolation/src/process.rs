@@ -70,12 +70,7 @@ impl Process {
     }
 
     pub(crate) fn cpu_time(&self) -> Option<Duration> {
-        let stat = fs::read_to_string(format!("/proc/{}/stat", self.child.id())).ok()?;
-        // `utime` and `stime` in proc_pid_stat(5).
-        let times = stat.rsplit_once(')')?.1.split_whitespace().skip(11).take(2);
-        times
-            .map(|ticks| Some(CLOCK_TICK * ticks.parse::<u32>().ok()?))
-            .sum()
+        cpu_time(&format!("/proc/{}/stat", self.child.id()))
     }
 }
 
@@ -90,6 +85,19 @@ impl Drop for Process {
 #[must_use]
 pub fn own_resident_bytes() -> Option<usize> {
     private_bytes(&File::open("/proc/self/status").ok()?)
+}
+
+pub(crate) fn thread_cpu_time() -> Option<Duration> {
+    cpu_time("/proc/thread-self/stat")
+}
+
+fn cpu_time(path: &str) -> Option<Duration> {
+    let stat = fs::read_to_string(path).ok()?;
+    // `utime` and `stime` in proc_pid_stat(5).
+    let times = stat.rsplit_once(')')?.1.split_whitespace().skip(11).take(2);
+    times
+        .map(|ticks| Some(CLOCK_TICK * ticks.parse::<u32>().ok()?))
+        .sum()
 }
 
 fn private_bytes(status: &File) -> Option<usize> {

@@ -4,7 +4,7 @@ use std::io::{self, BufReader, ErrorKind, Read, Write};
 use std::os::unix::net::UnixStream;
 use std::time::{Duration, Instant};
 
-use crate::process::Process;
+use crate::process::{Process, thread_cpu_time};
 use crate::{Callback, Limits, Stopped, frame};
 
 pub(crate) const CHECK_INTERVAL: Duration = Duration::from_millis(10);
@@ -50,8 +50,8 @@ struct Supervised<'a> {
     time_max: Duration,
     began: Instant,
     next_check: Duration,
-    /// Read at the first check, so that short jobs do not pay for it.
-    earlier_cpu_time: Option<Duration>,
+    /// Of the worker and of this thread. Read at the first check, so that short jobs do not pay for it.
+    earlier_cpu_time: Option<(Duration, Duration)>,
     callback_time: Duration,
 }
 
@@ -76,10 +76,13 @@ impl Supervised<'_> {
             return Ok(());
         }
         self.next_check = elapsed + CHECK_INTERVAL / 2;
-        let used = match self.process.cpu_time() {
-            Some(total) => {
-                total.saturating_sub(*self.earlier_cpu_time.get_or_insert(total))
-                    + self.callback_time
+        let used = match self.process.cpu_time().zip(thread_cpu_time()) {
+            Some((worker, thread)) => {
+                let (worker_before, thread_before) =
+                    *self.earlier_cpu_time.get_or_insert((worker, thread));
+                // The elapsed time of callbacks includes waiting for a CPU.
+                worker.saturating_sub(worker_before)
+                    + self.callback_time.min(thread.saturating_sub(thread_before))
             }
             None => elapsed,
         };

@@ -98,6 +98,7 @@ for (const writes of [{ at: "Majority" }, { at: "Home", home: { by: "Key", regio
     }));
     state.isDone = true;
     await Promise.all(writers);
+    // Like any `Majority` write, a script closes its connection if consensus takes over five seconds.
     assert.deepEqual(counts.flat().filter((reply) => typeof reply !== "number"), []);
     assert.deepEqual(counts.flat().sort((a, b) => a - b), Array.from({ length: 48 }, (_, n) => n + 1));
   });

@@ -108,6 +108,10 @@ impl Request {
                 return Ok(Progress::Forward(writes.declared_keys()));
             }
             let written = if has_writes {
+                if attempts > 1 {
+                    // The sender would give up during this round of consensus, and close its client's connection.
+                    self.check_deadline()?;
+                }
                 match data.try_lock_keys(&unlocked_keys(&writes, &keys)) {
                     Ok(_undeclared) => self.commit(&writes).await?,
                     // The key's holder may be waiting for this batch's locks.
