@@ -25,7 +25,7 @@ pub struct Write {
     pub within: Duration,
     /// The client has set no timeout, so a transfer to another region may continue while it makes progress.
     pub extends_on_progress: bool,
-    /// Another region has sent it here, so it is sent to no third one.
+    /// It is never sent to another region, usually because one has sent it here.
     pub is_at_home: bool,
     /// It writes nothing, and its concern is that of this earlier entry.
     pub confirms: Option<Dot>,

@@ -155,7 +155,7 @@ impl Data {
         .await
     }
 
-    /// Commits one entry, once the deciding leader has what was `seen`. Only a batch that does nothing but pop or requeue has a `pop_id`.
+    /// Commits one entry, once the deciding leader has what was `seen`. Only a requeue has a `pop_id`.
     pub async fn write_batch(
         &self,
         batch: &Batch,
@@ -175,6 +175,8 @@ impl Data {
         write.seen.extend((!seen.is_empty()).then_some(seen));
         if let Some(id) = pop_id {
             super::requeue::identify(&mut write.request, id);
+            // A new deciding region may have removed the elements.
+            write.is_at_home = true;
         }
         let intents = &write.request.intents;
         if intents

@@ -2,8 +2,8 @@
 
 use std::sync::{Arc, Weak};
 
-use atoll_core::{CollectionName, Entry, ReplicaId, wire};
-use atoll_store::{Arrival, Command, Group, Outcome, Region, Request, StoreError, Upkeep, Written};
+use atoll_core::{CollectionName, ReplicaId};
+use atoll_store::{Catalog, Command, Group, Outcome, Region, Request, Upkeep, Written};
 
 use crate::published::Published;
 
@@ -41,6 +41,11 @@ impl AppliedGroup<'_> {
         (self.region.replica(), self.published.replacements())
     }
 
+    /// The catalog before and after the group.
+    pub fn catalogs(&self) -> (Arc<Catalog>, &Arc<Catalog>) {
+        (self.published.catalog(), self.region.catalog())
+    }
+
     pub fn dropped(&self) -> &[CollectionName] {
         &self.group.dropped
     }
@@ -61,26 +66,5 @@ impl AppliedGroup<'_> {
                 }
             }
         }
-    }
-
-    /// Visits the new entries of other regions and of consensus.
-    pub fn visit_remote_entries(&self, mut visit: impl FnMut(&Entry)) -> Result<(), StoreError> {
-        let mut decode = |arrival: &Arrival| {
-            if arrival.dot.replica != self.region.replica()
-                && let Ok(entry) = wire::decode_entry(&arrival.frame)
-            {
-                visit(&entry);
-            }
-        };
-        let (arrivals, first) = (&self.group.arrivals, self.published.arrival() + 1);
-        if arrivals.first().is_none_or(|one| one.index == first) {
-            arrivals.iter().for_each(decode);
-            return Ok(());
-        }
-        // A large group keeps only its last entries in memory.
-        atoll_store::log::read(&**self.region.engine(), first, &mut |arrival: Arrival| {
-            decode(&arrival);
-            true
-        })
     }
 }

@@ -16,7 +16,7 @@ use crate::client::Client;
 use crate::connection::Connection;
 use crate::notifications::commands;
 use crate::refusals::{self, Answer, Refused};
-use crate::{popped, requeue, session};
+use crate::{popped, session};
 
 /// The replies to commands in a row. None if nothing was written, and each is to be tried alone.
 pub(crate) type Row = Answer<Vec<Bytes>>;
@@ -209,20 +209,21 @@ impl Client {
             self.data
                 .check_call(scope, &refusals::call(vec!["flushdb".into()])?)?;
         }
+        // An unreachable home region must not prevent the flush of other keys.
+        let mut cancelled: Answer<()> = Ok(());
         for scope in &scopes {
             self.data
                 .catch_up_with_consensus(&scope.database, None)
                 .await?;
-            if requeue::is_enabled(&self.data) {
-                // An unreachable home region must not fail the flush of other keys.
-                let _ = Box::pin(self.write(&requeue::flush_marker(scope), None, None)).await;
+            if self.data.can_requeue(&scope.database) {
+                cancelled = Box::pin(self.cancel_pops(scope)).await.and(cancelled);
             }
             let mut cursor = Some(Bytes::from("0"));
             while let Some(from) = cursor {
                 cursor = Some(self.delete_page(scope, from).await?).filter(|next| next != "0");
             }
         }
-        Ok(Reply::OK)
+        cancelled.map(|()| Reply::OK)
     }
 
     /// Answers with the next cursor.

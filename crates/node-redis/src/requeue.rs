@@ -3,6 +3,7 @@
 //! - Every node of the deciding region records a pop as [`pending`], until the client's node confirms or abandons it.
 //! - The leader runs the [`undo`] of an abandoned pop, at most once.
 //! - A pop is abandoned only if no byte of its reply was sent to the client.
+//! - A pop is undone only by a region that has executed every later write to the key, so no removed element returns.
 
 mod pending;
 pub(crate) mod undo;
@@ -16,8 +17,8 @@ use prost::Message as _;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use atoll_core::Level;
-use atoll_core::types::mixed::{Batch, Call, Effect, Protocol, Scope};
+use atoll_api::http::Reason;
+use atoll_core::types::mixed::{Batch, Call, Effect, Scope};
 use atoll_node_data::scripts::{Output, Written};
 use atoll_node_data::{Data, DataError, EphemeralMessage};
 
@@ -83,7 +84,10 @@ impl Connection {
         };
         drop(popping);
         if closed_after.is_none_or(|after| after < GIVES_UP_AFTER && !blocks(batch))
-            || !is_enabled(&self.client.data)
+            || !batch
+                .calls
+                .iter()
+                .all(|call| self.client.can_undo(&batch.scope, call))
         {
             return Ok(replies);
         }
@@ -103,6 +107,14 @@ impl Connection {
 }
 
 impl Client {
+    fn can_undo(&self, scope: &Scope, call: &Call) -> bool {
+        is_pop(call)
+            && call
+                .keys()
+                .flat_map(|name| scope.locate(name))
+                .all(|root| self.data.can_requeue(&root.collection))
+    }
+
     async fn run_pops(&mut self, batch: &Batch) -> Row {
         if !blocks(batch) && !Data::is_traced() && self.may_share(&batch.calls) {
             return Box::pin(self.run_shared(batch)).await;
@@ -112,12 +124,16 @@ impl Client {
 
     /// Like [`Client::write`], and has the batch's pops recorded.
     pub(crate) async fn write_with_pops(&self, batch: &Batch) -> Result<Written, DataError> {
-        if !batch.calls.iter().any(is_pop) || !is_enabled(&self.data) {
+        if !batch
+            .calls
+            .iter()
+            .any(|call| self.can_undo(&batch.scope, call))
+        {
             return self.write(batch, None, None).await;
         }
         let (mut probed, mut positions) = (batch.clone(), Vec::new());
         for call in std::mem::take(&mut probed.calls) {
-            if is_pop(&call) {
+            if self.can_undo(&batch.scope, &call) {
                 probed
                     .calls
                     .extend(call.keys().map(|key| probe(EXPIRY_PROBE, key, call.seed)));
@@ -125,19 +141,7 @@ impl Client {
             positions.push(probed.calls.len());
             probed.calls.push(call);
         }
-        // A region that has lost the leadership of consensus sees only the entry.
-        let catalog = self.data.catalog();
-        let needs_id = batch
-            .calls
-            .iter()
-            .all(|call| is_pop(call) || !call.writes())
-            && batch
-                .declared_keys()
-                .iter()
-                .any(|root| catalog.is_meant_for_majority(&root.collection));
-        let mut written = self
-            .write(&probed, None, needs_id.then(rand::random::<u64>))
-            .await?;
+        let mut written = self.write(&probed, None, None).await?;
         let replies = std::mem::take(&mut written.output).into_replies();
         written.output = Output::Redis(
             positions
@@ -148,11 +152,33 @@ impl Client {
         Ok(written)
     }
 
+    /// Cancels a database's pending pops, because a flush does not find the keys that they have emptied.
+    /// Deletes one name in each deciding region, and fails if one is unreachable.
+    pub(crate) async fn cancel_pops(&self, scope: &Arc<Scope>) -> Answer<()> {
+        let mut result: Answer<()> = Ok(());
+        for name in self.data.key_per_decider(&scope.database) {
+            let name = Bytes::from(name);
+            if scope.prefix_of(&name).is_some() {
+                continue;
+            }
+            let marker = Batch {
+                scope: Arc::clone(scope),
+                ..self.batch(vec![probe("del", &name, FLUSH_SEED)])
+            };
+            if let Err(error) = Box::pin(self.write(&marker, None, None)).await
+                && matches!(error.reason(), Reason::HomeAway | Reason::OutcomeUnknown)
+            {
+                result = Err(error.into());
+            }
+        }
+        result
+    }
+
     /// Confirms the pops whose replies go to the client, or abandons all if the connection closes instead.
     pub(crate) fn conclude_pops(&self, batch: &Batch, row: Result<&[Bytes], &Refused>) {
         let requeue = &self.redis.requeue;
         for (position, call) in batch.calls.iter().enumerate() {
-            if !is_pop(call) || !is_enabled(&self.data) {
+            if !self.can_undo(&batch.scope, call) {
                 continue;
             }
             match row.map(|replies| Popped::of(call, replies.get(position)?)) {
@@ -183,21 +209,6 @@ impl Requeue {
         let mut outcomes = locked(&self.outcomes);
         outcomes.confirmed.push(id);
         outcomes.is_global |= is_global;
-    }
-}
-
-/// An undo needs an idempotency key with a derived request hash.
-pub(crate) fn is_enabled(data: &Data) -> bool {
-    data.catalog().level >= Level::RETRIES
-}
-
-/// Cancels a database's pending pops, because a flush does not find the keys that they have emptied. It deletes only the empty name.
-pub(crate) fn flush_marker(scope: &Arc<Scope>) -> Batch {
-    Batch {
-        scope: Arc::clone(scope),
-        calls: vec![probe("del", &Bytes::new(), FLUSH_SEED)],
-        watched: Vec::new(),
-        protocol: Protocol::Resp2,
     }
 }
 

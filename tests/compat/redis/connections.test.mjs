@@ -74,6 +74,58 @@ test("a lost pop respects later removals, and restores the TTL", async (t) => {
   assert.equal(await eu("exists deleted emptied trimmed scripted cancelled"), 0);
 });
 
+test("consensus requeues a job whose worker disconnects", async (t) => {
+  const names = ["eu", "us", "ap"];
+  const { store } = await regions(t, { names, collections: [{ name: "cache", type: "Mixed", writes: { at: "Majority" } }], failoverAfter: "60s" });
+  const { leader } = (await store.call("GET", "eu", "/v1/status")).majority;
+  const follower = names.find((name) => name !== leader);
+  const [near, far] = [await store.client(leader), await store.client(follower)];
+  await near("rpush jobs a b");
+  await store.link(leader, follower, "pause");
+  far("blpop jobs 0");
+  await until("the pop has committed", async () => (await near("llen jobs")) === 1);
+  far.socket.destroy();
+  await store.link(leader, follower, "resume");
+  await until("the job is back", async () => String(await near("lrange jobs 0 -1")) === "a,b");
+});
+
+test("a pop is final if other regions can remove its element unnoticed", async (t) => {
+  const collections = AT_HOME.map((one) => ({ ...one, writes: { ...one.writes, whenAway: "WriteHere" } }));
+  const { store, eu, us } = await regions(t, { collections, failoverAfter: "60s" });
+  await eu("rpush jobs a");
+  await store.link("eu", "us", "pause");
+  const reply = us("blpop jobs 0");
+  await until("the pop has committed", async () => (await eu("llen jobs")) === 0);
+  await once(us.socket.end(), "finish");
+  await store.link("eu", "us", "resume");
+  assert.deepEqual(await reply, ["jobs", "a"]);
+});
+
+test("FLUSHDB cancels the lost pops of every home region", async (t) => {
+  const homes = ["eu", "us"];
+  const writes = { at: "Home", home: { by: "Key", regions: homes } };
+  const { store, eu, us } = await regions(t, { names: [...homes, "ap"], collections: [{ name: "cache", type: "Mixed", writes }], failoverAfter: "60s" });
+  const lists = async () => String([await eu("lrange eu 0 -1"), await us("lrange us 0 -1")].flat());
+  // A key with the name of a region has its home there.
+  const losePops = async (/** @type {string} */ job) => {
+    for (const home of homes) await eu("rpush", home, job);
+    const workers = [await store.client("ap"), await store.client("ap")];
+    homes.forEach((home, at) => workers[at]("blpop", home, 0));
+    await until("the pops have committed", async () => (await lists()) === "");
+    for (const worker of workers) worker.socket.destroy();
+  };
+  await store.settle();
+  for (const home of homes) await store.link(home, "ap", "pause");
+  await losePops("flushed");
+  await until("eu finds no keys", async () => (await eu("dbsize")) === 0);
+  assert.equal(await eu("flushdb"), "+OK");
+  await losePops("kept");
+  for (const home of homes) await store.link(home, "ap", "resume");
+  await until("the later jobs are back", async () => /kept.*kept/.test(await lists()));
+  await store.settle();
+  assert.equal(await lists(), "kept,kept");
+});
+
 test("a new leader requeues a pop of the old leader", async (t) => {
   const home = ["eu", "eu-1", "eu-2"];
   const { store, network, eu, us } = await regions(t, { names: [...home, "us"] });

@@ -11,9 +11,10 @@ use tokio::time::Instant;
 use atoll_core::intent::Action;
 use atoll_core::state::SlotName;
 use atoll_core::types::mixed::{Batch, Call, Scope};
-use atoll_core::{CollectionName, Dot, Entry, IdempotencyKey, ReplicaId, Timestamp, VersionVector};
-use atoll_node_data::RootWrite;
-use atoll_node_data::requeue::{AppliedGroup, ApplyObserver, REQUEST_HASH, Request};
+use atoll_core::{CollectionName, ReplicaId};
+use atoll_node_data::requeue::{
+    AppliedGroup, ApplyObserver, REQUEST_HASH, Request, moved_collections,
+};
 use atoll_node_data::scripts::Written;
 use atoll_node_host::memory::{MemoryBudget, Pool, Reservation};
 
@@ -50,10 +51,6 @@ pub(super) struct Pop {
 struct Record {
     pop: Pop,
     position: u64,
-    /// Covers the pop's entry, and all earlier ones.
-    seen: VersionVector,
-    /// The entry that consensus has yet to commit. Another leader can give its dot to a different write.
-    proposal: Option<(Dot, Timestamp, Option<IdempotencyKey>)>,
     is_abandoned: bool,
     /// Set by the first tick, because apply has no clock.
     kept_until: Option<Instant>,
@@ -75,12 +72,10 @@ impl ApplyObserver for Redis {
         for collection in group.dropped() {
             pending.clear(collection);
         }
-        if !pending.by_id.is_empty()
-            && group
-                .visit_remote_entries(|entry| pending.note_entry(entry))
-                .is_err()
-        {
-            *pending = Pending::default();
+        if !pending.by_id.is_empty() {
+            for collection in moved_collections(group) {
+                pending.clear(&collection);
+            }
         }
     }
 }
@@ -107,13 +102,9 @@ impl Pending {
         true
     }
 
-    /// The committed, abandoned pops. The latest comes first, which restores the order of a list.
+    /// The abandoned pops. The latest comes first, which restores the order of a list.
     pub(super) fn abandoned(&self) -> Vec<u64> {
-        let is_due = |id: &u64| {
-            self.by_id
-                .get(id)
-                .is_some_and(|one| one.is_abandoned && one.proposal.is_none())
-        };
+        let is_due = |id: &u64| self.by_id.get(id).is_some_and(|one| one.is_abandoned);
         self.order.values().rev().copied().filter(is_due).collect()
     }
 
@@ -172,7 +163,7 @@ impl Pending {
             } else if let Some(mut popped) = Popped::of(call, reply) {
                 let bytes = OVERHEAD_BYTES + popped.detach();
                 if let Some(&expires_ms) = expiries.get(&(call.seed, popped.key.to_vec()))
-                    && let Some((dot, time)) = written.entry
+                    && written.entry.is_some()
                     && let Ok(root) = batch.scope.locate(&popped.key)
                 {
                     let record = Record {
@@ -183,11 +174,6 @@ impl Pending {
                             expires_ms,
                         },
                         position: self.order.last_key_value().map_or(0, |(last, _)| last + 1),
-                        seen: written.session.clone(),
-                        proposal: dot
-                            .replica
-                            .is_majority()
-                            .then(|| (dot, time, request.idempotency.clone())),
                         is_abandoned: false,
                         kept_until: None,
                         memory: memory.charge(Pool::Clients, bytes),
@@ -216,28 +202,6 @@ impl Pending {
                 removed
                     .as_ref()
                     .is_some_and(|all| record.pop.popped.exclude(all))
-            });
-        }
-    }
-
-    fn note_entry(&mut self, entry: &Entry) {
-        let named = entry.idempotency.as_ref();
-        let may_remove = named.is_none_or(|one| one.request != REQUEST_HASH);
-        let identity = (entry.dot, entry.time, named.map(|one| one.key.clone()));
-        for operation in &entry.operations {
-            let ids = self.ids_of(&SlotName::root(&operation.collection, &operation.key));
-            if ids.is_empty() {
-                continue;
-            }
-            let write = RootWrite::of(operation, entry.time.millis()).filter(|_| may_remove);
-            self.retain(ids, |record| {
-                record.proposal.take_if(|proposal| *proposal == identity);
-                record.seen.covers(entry.dot)
-                    || write.as_ref().is_none_or(|write| {
-                        !write.removes
-                            && (write.expires_ms.is_none()
-                                || write.expires_ms == record.pop.expires_ms)
-                    })
             });
         }
     }
@@ -284,6 +248,7 @@ impl Pending {
 #[cfg(test)]
 mod tests {
     use atoll_core::types::mixed::Protocol;
+    use atoll_core::{Dot, Timestamp};
     use atoll_node_data::scripts::Output;
 
     use super::*;

@@ -58,7 +58,9 @@ async fn undo(redis: &Arc<Redis>, data: &Data, id: u64, pop: &Pop) -> Result<boo
         popped,
         expires_ms,
     } = pop;
-    if expires_ms.is_some_and(|at_ms| at_ms <= data.expiry_time_ms()) {
+    if !data.can_requeue(&root.collection)
+        || expires_ms.is_some_and(|at_ms| at_ms <= data.expiry_time_ms())
+    {
         return Ok(true);
     }
     let client = Client::remote(Arc::clone(redis), data.clone(), scope);
@@ -73,6 +75,7 @@ async fn undo(redis: &Arc<Redis>, data: &Data, id: u64, pop: &Pop) -> Result<boo
     let _locks = data.lock_keys(&keys).await;
     for _ in 0..ATTEMPTS_MAX {
         client.catch_up().await?;
+        // A proposed pop is committed before a later round of its term ends. Another term cancels the record.
         if data.is_decided(&root.collection) {
             data.reach_deciders(&decided).await?;
         }
