@@ -5,25 +5,29 @@ import { at, card, failure, muted, records, size } from "./parts.js";
 import { collections } from "./session.js";
 
 const COUNT_PAUSE_MS = 500;
+/** The node counts open conflicts in the background, so any one response can be outdated. */
+const REFRESH_MS = 3000;
 const HEADS = ["Collection", "Type", "Keys", "Size", "Conflict policy", "Writes decided", "Indexes", "Open conflicts"];
 
 export function collectionTable() {
   const box = element("div.stack", {}, muted("Loading…"));
-  const load = async () => {
+  const load = async (/** @type {boolean} */ isQuiet) => {
+    let pauseMs = REFRESH_MS;
     try {
-      const found = /** @type {CollectionTable | undefined} */ (await askIfSupported("GET", "inspect/collections"));
+      const found = /** @type {CollectionTable | undefined} */ (await askIfSupported("GET", "inspect/collections", { isQuiet }));
       update(box, found ? content(found) : namesOnly());
-      if (found?.collections.some(({ counting }) => counting)) setTimeout(resume, COUNT_PAUSE_MS);
+      if (found?.collections.some(({ counting }) => counting)) pauseMs = COUNT_PAUSE_MS;
     } catch (error) {
       update(box, failure(/** @type {Error} */ (error)), collections().length > 0 && namesOnly());
     }
+    setTimeout(resume, pauseMs);
   };
   const resume = () => {
     if (!box.isConnected) return;
     if (document.hidden) setTimeout(resume, COUNT_PAUSE_MS);
-    else load();
+    else load(true);
   };
-  load();
+  load(false);
   return card("Collections", box);
 }
 

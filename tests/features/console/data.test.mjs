@@ -32,7 +32,10 @@ test("the Data page", WITH_BROWSER, async (t) => {
   };
   const openFields = async (/** @type {string} */ collection) => (await store.open(`collection=${collection}`)).map(({ field }) => field);
 
-  await t.test("lists collections with their sizes and settings", async () => {
+  await t.test("lists collections with their sizes and settings, and replaces an outdated count of conflicts", async () => {
+    const { collections } = await store.call("GET", "eu", "/v1/inspect/collections");
+    const json = { collections: collections.map((one) => ({ ...one, counting: false, openConflicts: 0 })) };
+    await page.route("**/inspect/collections", (route) => route.fulfill({ json }), { times: 1 });
     await page.open("Data");
     await page.getByRole("row", { name: /customers Document 30 [\d.]+ KiB KeepSiblings In any region \/email 1/ }).waitFor();
   });
