@@ -229,9 +229,30 @@ fn write_of(conflict: &Conflict, key: &str) -> BatchItem {
     operation
 }
 
-/// Leaves a unique value to one key, and removes the field from the others that the row names.
+/// Leaves a unique value to one key, and removes the field from all others.
 pub(crate) async fn keep(client: &Client, id: &str, kept: &str) -> Result<BatchAnswer, Failure> {
-    let conflict = client.conflict(id).await?;
+    let mut conflict = client.conflict(id).await?;
+    // A row lists a limited number of keys. Each round must reduce the total, and the last round leaves the record.
+    loop {
+        let answer = Box::pin(keep_among_listed(client, &conflict, kept)).await?;
+        if conflict.keys == Some(conflict.versions.len()) {
+            return Ok(answer);
+        }
+        conflict = match client.conflict(id).await {
+            Ok(rest) if rest.keys < conflict.keys => rest,
+            Ok(_) => return Err(changed(id)),
+            Err(error) if error.reason() == Some(Reason::NotFound) => return Ok(answer),
+            Err(error) => return Err(error.into()),
+        };
+    }
+}
+
+async fn keep_among_listed(
+    client: &Client,
+    conflict: &Conflict,
+    kept: &str,
+) -> Result<BatchAnswer, Failure> {
+    let id = conflict.id.as_str();
     let keys: Vec<&str> = conflict
         .versions
         .iter()
@@ -270,17 +291,17 @@ pub(crate) async fn keep(client: &Client, id: &str, kept: &str) -> Result<BatchA
             ))
             .help("restore or purge the document with `atoll op`")
         })?;
-        let mut operation = write_of(&conflict, key);
+        let mut operation = write_of(conflict, key);
         operation.patch = Some(patch(field, &raw(&Value::Null)?)?);
         operation.if_match = Some(etag);
         operations.push(operation);
     }
     if index.is_some()
-        && let Some(answer) = Box::pin(settle_with_record(client, &conflict, index, None)).await?
+        && let Some(answer) = Box::pin(settle_with_record(client, conflict, index, None)).await?
     {
         return Ok(answer);
     }
-    if client.conflict(id).await? != conflict {
+    if client.conflict(id).await? != *conflict {
         return Err(changed(id));
     }
     // One by one: the keys may have different homes.
@@ -290,7 +311,7 @@ pub(crate) async fn keep(client: &Client, id: &str, kept: &str) -> Result<BatchA
     }
     last.ok_or_else(|| {
         Failure::new(format!(
-            "nothing to resolve: conflict {id} involves no other key"
+            "cannot resolve conflict {id}: it lists no other key that you have permission to read"
         ))
     })
 }

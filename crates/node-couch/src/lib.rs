@@ -4,7 +4,7 @@
 //! |---|---|
 //! | [`route`], [`call`], [`params`], [`gzip`], [`error`], [`out`], [`json`] | requests and answers |
 //! | [`server`], [`databases`], [`session`] | the server, its databases, and signing in |
-//! | [`incoming`], [`mod@validate`], [`mod@write`] | check and store documents |
+//! | [`incoming`], [`mod@validate`], [`mod@write`], [`resolving`] | check and store documents |
 //! | [`shown`], [`read`], [`walk`], [`all_docs`] | read them |
 //! | [`attachments`], [`multipart`] | stream files |
 //! | [`changes`], [`filter`] | `_changes` |
@@ -37,6 +37,7 @@ mod params;
 mod range;
 mod read;
 mod reduce;
+mod resolving;
 mod route;
 mod server;
 mod session;
@@ -55,7 +56,7 @@ use http::Method;
 
 use atoll_api::openapi::Matter;
 
-pub use self::validate::validate_edits;
+pub use self::resolving::{validate_edits, write_document};
 use atoll_node_http::sending::Retained;
 use atoll_node_http::{Http, Mounted, Protocol, Refused, mount};
 

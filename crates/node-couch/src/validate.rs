@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
 
-use atoll_api::http::Reason;
-use atoll_core::revisions::{Edit, Rev, keys};
+use atoll_core::revisions::{Rev, keys};
 use atoll_functions::design::{self as functions, Role, Source};
 use atoll_store::StoreError;
 use atoll_store::revisions::Reader;
@@ -17,7 +16,6 @@ use super::incoming::Incoming;
 use super::shown::{Extras, Opened, PAGE, PAGE_BYTES, Shown};
 use super::write::Outcome;
 use atoll_node_data::Database;
-use atoll_node_http::Refused;
 
 const FUNCTION: &str = "validate_doc_update";
 
@@ -27,34 +25,6 @@ enum Parent {
     Decided(Result<Rev>),
     /// With the JSON of `oldDoc`, and the history of `newDoc`.
     Found { old: String, history: Vec<Rev> },
-}
-
-/// Checks edits of one document that arrive by another protocol, as if the caller had sent them to `/couch`.
-pub async fn validate_edits(
-    database: Database,
-    id: String,
-    edits: Vec<Edit>,
-) -> Result<(), Refused> {
-    let documents = Vec::from_iter(edits.into_iter().map(|edit| Incoming {
-        id: id.clone(),
-        edit,
-        sources: Vec::new(),
-    }));
-    let mut outcomes: Vec<Outcome> = vec![None; documents.len()];
-    let failure = Box::pin(validate(&database, &documents, &mut outcomes))
-        .await
-        .err();
-    let Some(error) = failure.or_else(|| outcomes.into_iter().find_map(|outcome| outcome?.err()))
-    else {
-        return Ok(());
-    };
-    let reason = match error.status {
-        401 | 403 => Reason::Forbidden,
-        409 => Reason::PreconditionFailed,
-        503 => Reason::Overloaded,
-        _ => Reason::InvalidValue,
-    };
-    Err(Refused::new(reason, error.reason))
 }
 
 /// Notes which documents are refused.

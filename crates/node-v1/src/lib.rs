@@ -66,8 +66,17 @@ use atoll_node_region::node::LocalRegion;
 /// What a handler ends in.
 type Answer = Result<Response, Refused>;
 
-/// Runs a database's validators on edits of the document with this id.
-pub type Validate = fn(Database, String, Vec<Edit>) -> BoxFuture<'static, Result<(), Refused>>;
+/// An operation on the document with this id.
+pub type OnDocument<T> = fn(Database, String, T) -> BoxFuture<'static, Result<(), Refused>>;
+
+/// What the resolution of a revision conflict needs from the CouchDB protocol.
+#[derive(Clone, Copy)]
+pub struct CouchDocuments {
+    /// Runs the database's validators.
+    pub validate: OnDocument<Vec<Edit>>,
+    /// Validates and writes an edit whose JSON may have special members.
+    pub write: OnDocument<Edit>,
+}
 
 /// What its handlers share. It alone of the protocols has the region, which it administers.
 #[derive(Clone)]
@@ -78,12 +87,12 @@ struct Shared {
     last_read: session::LastRead,
     /// One permit. A declaration copies rules from the catalog, which another declaration must not change in the meantime.
     declaring: Semaphore,
-    validate: Validate,
+    documents: CouchDocuments,
     partitions: partitions::Isolated,
 }
 
 impl V1 {
-    pub fn new(http: Http, node: Arc<LocalRegion>, validate: Validate) -> V1 {
+    pub fn new(http: Http, node: Arc<LocalRegion>, documents: CouchDocuments) -> V1 {
         let last_read = session::LastRead::default();
         let declaring = Semaphore::new(1);
         V1(
@@ -91,7 +100,7 @@ impl V1 {
                 node,
                 last_read,
                 declaring,
-                validate,
+                documents,
                 partitions: partitions::Isolated::default(),
             }),
             http,

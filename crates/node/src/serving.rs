@@ -9,7 +9,7 @@ use atoll_node_host::surroundings::Listener;
 use atoll_node_http::{Bounds, Entrance, Http};
 use atoll_node_live::Live;
 use atoll_node_region::node::LocalRegion;
-use atoll_node_v1::V1;
+use atoll_node_v1::{CouchDocuments, V1};
 
 /// All share one [`Data`] and one set of bounds.
 pub(crate) struct Protocols {
@@ -22,10 +22,16 @@ pub(crate) struct Protocols {
 impl Protocols {
     pub(crate) fn new(region: &Arc<LocalRegion>, data: Data, bounds: Bounds) -> Protocols {
         let http = Http::new(data, region.host().tls.clone(), bounds);
-        Protocols {
-            v1: V1::new(http.clone(), Arc::clone(region), |database, id, edits| {
+        let documents = CouchDocuments {
+            validate: |database, id, edits| {
                 Box::pin(atoll_node_couch::validate_edits(database, id, edits))
-            }),
+            },
+            write: |database, id, edit| {
+                Box::pin(atoll_node_couch::write_document(database, id, edit))
+            },
+        };
+        Protocols {
+            v1: V1::new(http.clone(), Arc::clone(region), documents),
             couch: Couch::new(http.clone()),
             live: Live::new(http.clone()),
             http,

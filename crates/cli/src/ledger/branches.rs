@@ -56,16 +56,9 @@ pub(crate) async fn resolve(
             documents.push(replacing(value, id, rev, &stubs)?);
         }
     }
-    // Only the CouchDB protocol can write these members.
-    let needs_protocol = new
-        .and_then(|value| value.value().ok())
-        .is_some_and(|value| {
-            value.get("_attachments").is_some() || value.get("_deleted").is_some()
-        });
-    if !needs_protocol
-        && Box::pin(settle_with_record(client, conflict, kept, new))
-            .await?
-            .is_some()
+    if Box::pin(settle_with_record(client, conflict, kept, new))
+        .await?
+        .is_some()
     {
         return Ok(revs.into_iter().map(str::to_owned).collect());
     }

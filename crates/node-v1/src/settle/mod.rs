@@ -142,9 +142,15 @@ fn choice(asked: &SettleRequest) -> Result<Choice, Refused> {
         (Some("latest"), None, false) => Ok(Choice::Latest),
         (Some("merge"), None, false) => Ok(Choice::Merge),
         (Some(name), None, false) => Ok(Choice::Version(name.to_owned())),
-        (None, Some(value), false) if value.get().len() <= VALUE_BYTES_MAX => Ok(Choice::Value(
-            atoll_core::Value::json(value.get().to_owned()),
-        )),
+        (None, Some(value), false) if value.get().len() <= VALUE_BYTES_MAX => {
+            let value = atoll_core::Value::json(value.get().to_owned());
+            // A `Document` is validated only as it is written.
+            Ok(if asked.validate && !asked.dry_run {
+                Choice::Document(value)
+            } else {
+                Choice::Value(value)
+            })
+        }
         (None, Some(_), false) => {
             Err(Refused::new(Reason::TooLarge, "the value is too long").limit(VALUE_BYTES_MAX))
         }
@@ -295,7 +301,7 @@ impl Settling<'_> {
         if self.asked.dry_run {
             return Ok(None);
         }
-        let record = record::describe(&standing, &writes::choose(&standing, &self.choice)?);
+        let record = record::describe(&standing, &record::stored(&standing, &self.choice)?);
         plan.write(self.http, &self.like, record).await
     }
 }

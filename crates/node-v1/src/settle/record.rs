@@ -1,11 +1,14 @@
 //! Describes a constraint violation or revision conflict for the write that makes its row disappear.
 
+use atoll_api::merge::Json;
+use atoll_core::Value;
 use atoll_core::resolver::ResolvedConflict;
 use atoll_node_data::{Resolved, Row};
+use atoll_node_http::Refused;
 
 use super::detail::inspected;
-use super::question::Standing;
-use super::writes::Chosen;
+use super::question::{Standing, body_of};
+use super::writes::{Choice, Chosen, choose, json_of};
 
 /// `None` for the rows that stay in the ledger.
 pub(super) fn describe(standing: &Standing, chosen: &Chosen) -> Option<ResolvedConflict> {
@@ -34,4 +37,18 @@ pub(super) fn describe(standing: &Standing, chosen: &Chosen) -> Option<ResolvedC
         };
     }
     Resolved::describe(&standing.row, conflict, result)
+}
+
+/// What a choice stores. As in the versions of a row, a revision is described without its attachments.
+pub(super) fn stored(standing: &Standing, choice: &Choice) -> Result<Chosen, Refused> {
+    let document = match (&standing.row, choose(standing, choice)?) {
+        (Row::Branches(_), Chosen::Value(value)) => json_of(&value)?,
+        (_, chosen) => return Ok(chosen),
+    };
+    if let (Choice::Document(_), Json::Object(members)) = (choice, &document)
+        && members.get("_deleted") == Some(&Json::Word("true".to_owned()))
+    {
+        return Ok(Chosen::Nothing);
+    }
+    Ok(Chosen::Value(Value::json(body_of(document).to_string())))
 }

@@ -29,6 +29,8 @@ pub(super) enum Choice {
     Latest,
     Merge,
     Value(Value),
+    /// A value whose special members, such as `_attachments`, apply if the conflict is between revisions.
+    Document(Value),
     Delete,
 }
 
@@ -46,6 +48,8 @@ pub(super) enum Plan {
     Revisions {
         database: Database,
         id: String,
+        /// Of [`Choice::Document`]. The CouchDB protocol validates and writes it, before `edits`.
+        document: Option<Box<Edit>>,
         edits: Vec<Edit>,
     },
 }
@@ -53,7 +57,7 @@ pub(super) enum Plan {
 pub(super) async fn plan(http: &V1, standing: &Standing, choice: &Choice) -> Result<Plan, Refused> {
     let chosen = choose(standing, choice)?;
     let mut intents = match (&standing.row, &standing.contest) {
-        (Row::Branches(branches), _) => return of_branches(http, branches, chosen).await,
+        (Row::Branches(branches), _) => return of_branches(http, branches, choice, chosen).await,
         (Row::Broken(violation), _) => of_constraint(http, violation, chosen).await?,
         (Row::Versions(versions), Some(contest)) => {
             let row = &versions.conflict.row;
@@ -90,7 +94,7 @@ pub(super) fn choose(standing: &Standing, choice: &Choice) -> Result<Chosen, Ref
     let versions = &standing.shown.versions;
     match choice {
         Choice::Delete => Ok(Chosen::Nothing),
-        Choice::Value(value) => Ok(Chosen::Value(value.clone())),
+        Choice::Value(value) | Choice::Document(value) => Ok(Chosen::Value(value.clone())),
         Choice::Latest => standing
             .by_time()
             .pop()
@@ -136,7 +140,7 @@ pub(super) fn choose(standing: &Standing, choice: &Choice) -> Result<Chosen, Ref
     }
 }
 
-fn json_of(value: &Value) -> Result<Json, Refused> {
+pub(super) fn json_of(value: &Value) -> Result<Json, Refused> {
     let text = str::from_utf8(&value.data)
         .ok()
         .filter(|_| value.media.is_none());
@@ -420,7 +424,12 @@ async fn missing_target(http: &V1, row: &Violation, value: Value) -> Result<Inte
 }
 
 /// All leaves but one get a delete. A new value becomes the winner's child, with its attachments.
-async fn of_branches(http: &V1, row: &Branches, chosen: Chosen) -> Result<Plan, Refused> {
+async fn of_branches(
+    http: &V1,
+    row: &Branches,
+    choice: &Choice,
+    chosen: Chosen,
+) -> Result<Plan, Refused> {
     let (name, _) = keys::parse(&row.key).ok_or_else(|| invalid(CHANGED))?;
     let database = Database {
         data: http.data().clone(),
@@ -460,9 +469,16 @@ async fn of_branches(http: &V1, row: &Branches, chosen: Chosen) -> Result<Plan, 
             };
         }
     }
+    let document = if let Choice::Document(value) = choice {
+        edits[0].body.json = value.data.clone();
+        Some(Box::new(edits.remove(0)))
+    } else {
+        None
+    };
     let plan = Plan::Revisions {
         database,
         id: named.id,
+        document,
         edits,
     };
     if http
@@ -488,9 +504,10 @@ impl Plan {
             database,
             id,
             edits,
+            ..
         } = self
         {
-            (http.0.validate)(database.clone(), id.clone(), edits.clone()).await?;
+            (http.0.documents.validate)(database.clone(), id.clone(), edits.clone()).await?;
         }
         Ok(())
     }
@@ -515,8 +532,12 @@ impl Plan {
             Plan::Revisions {
                 database,
                 id,
+                document,
                 edits,
             } => {
+                if let Some(edit) = document {
+                    (http.0.documents.write)(database.clone(), id.clone(), *edit).await?;
+                }
                 let intent = |edit: Edit| {
                     let change = Change::Edits(Edits {
                         long_id: (id.len() > keys::SHORT_ID_BYTES).then(|| id.clone()),

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use atoll_core::intent::Action;
+use atoll_core::resolver::{ResolvedConflict, Resolver};
 use atoll_core::state::SlotName;
 use atoll_core::view::Answer;
 use atoll_core::{Content, Dot, MemberState, types};
@@ -144,6 +145,41 @@ fn a_returned_write_keeps_its_time_and_meets_a_swept_delete() {
     let recovery = regions.seats[1].region().recovery();
     assert_eq!((recovery.returned, recovery.conflicts), (4, 3));
     regions.check_follower(1, Kind::Rocks);
+}
+
+#[test]
+fn a_returned_resolution_keeps_its_record_and_user() {
+    let (mut regions, level) = (Regions::announced(2), atoll_core::Level::RESOLVERS);
+    regions.apply(0, Command::Level { now: at(5), level });
+    regions.change(0, 10, ("r", "k"), put("0"));
+    regions.settle();
+    let slots = query::slots(&**regions.seats[1].engine(), &name("r"), &key("k")).unwrap();
+    let conflict = ResolvedConflict {
+        collection: "r".to_owned(),
+        id: vec![7; 16],
+        version: slots[0].1.siblings[0].dot.to_string(),
+        ..ResolvedConflict::default()
+    };
+    let id = conflict.row_id();
+    let requests = vec![Request {
+        resolver: Some(Box::new(Resolver {
+            user: "ann".to_owned(),
+            conflict: Some(conflict),
+        })),
+        ..request(&[intent("r", "k", put("1"))])
+    }];
+    regions.apply(
+        1,
+        Command::Write {
+            now: at(20),
+            requests,
+        },
+    );
+    come_back(&mut regions);
+    for seat in &regions.seats {
+        let record = atoll_store::resolved::get(&**seat.engine(), &name("r"), id).unwrap();
+        assert_eq!(record.unwrap().user, "ann");
+    }
 }
 
 #[test]
