@@ -47,6 +47,8 @@ function content({ collections: all, restricted }) {
 function row(one) {
   const missing = () => element("span.muted", { title: one.failure?.detail }, one.failure?.reason === "Forbidden" ? "No permission" : one.counting ? "Counting" : "Unknown");
   const bound = one.countedSecondsAgo === undefined ? "≥ " : "";
+  // The count does not run merge functions.
+  const atMost = one.policy === "Custom" ? "≤ " : "";
   const writes = { Anywhere: "In any region", Home: `Home: ${one.homes.join(", ") || "unknown"}`, Majority: "By consensus" }[one.writes];
   return [
     link(one.name),
@@ -56,6 +58,6 @@ function row(one) {
     one.policy ?? { Revisions: "Keeps revisions", Mixed: "By Redis type" }[one.type] ?? "Always merges",
     writes ?? one.writes,
     element("span.wrapped", {}, one.indexes.join(", ") || "–"),
-    one.openConflicts ? element("a", { href: at("Conflicts", { tab: "open", collection: one.name }) }, one.openConflicts.toLocaleString("en")) : (one.openConflicts ?? missing()),
+    one.openConflicts ? element("a", { href: at("Conflicts", { tab: "open", collection: one.name }) }, atMost + one.openConflicts.toLocaleString("en")) : (one.openConflicts ?? missing()),
   ];
 }

@@ -1,6 +1,7 @@
 // Resolves or overrides many conflicts. Only previewed places are written, and only if they have not changed since the preview.
 import { Problem, ask, connection } from "./api.js";
 import { confirmAction } from "./confirm.js";
+import { linkByKey } from "./conflict-links.js";
 import { placeName } from "./conflict-values.js";
 import { element, fill } from "./element.js";
 import { at, button, card, counted, form, labelled, muted, name, notify, select, table } from "./parts.js";
@@ -36,7 +37,7 @@ function preview(output, filters, reply, onChange) {
   fill(output, element("div.stack", {}, status, body));
   status.focus();
   const row = (/** @type {Change} */ { collection, place, current, result }) => [
-    [element("a", { href: at("Conflicts", { id: place.id }) }, placeName(place)), filters.length > 1 && muted(collection)],
+    [element("a", { href: at("Conflicts", linkByKey(place.id, collection, place.key ?? "")) }, placeName(place)), filters.length > 1 && muted(collection)],
     name(current),
     name(result),
   ];

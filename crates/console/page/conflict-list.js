@@ -1,5 +1,6 @@
 // The ledger rows that match a filter, newest first, and the selection for a bulk resolution.
 import { batches } from "./conflict-bulk.js";
+import { DERIVED_KINDS, linkTo } from "./conflict-links.js";
 import { searchConflicts } from "./conflict-reads.js";
 import { placeName } from "./conflict-values.js";
 import { element, fill } from "./element.js";
@@ -7,15 +8,17 @@ import { at, badge, button, counted, input, moment, muted } from "./parts.js";
 import { collections, prefixes, session } from "./session.js";
 
 const PAGE = 50;
+/** The node bounds the work of each request. After this long, a search continues only if the user asks. */
+const FIRST_SEARCH_MS = 150;
 /** Keeps URLs short enough for proxies. */
 const IDS_MAX = 100;
 /** Their resolutions cannot be overridden. */
-const FINAL_KINDS = ["drop", "unique", "reference", "revisions"];
+const FINAL_KINDS = ["drop", ...DERIVED_KINDS];
 
 /**
  * @typedef {object} Listener
- * @property {(id: string) => void} onOpen
- * @property {(first: Conflict) => void} onRows
+ * @property {(link: import("./conflict-links.js").ConflictLink) => void} onOpen
+ * @property {(first: import("./conflict-links.js").ConflictLink) => void} onRows
  * @property {() => void} onSelect
  * @property {(title: string, filters: LedgerFilter[], regions: string[]) => void} onBulk
  */
@@ -49,17 +52,18 @@ export function conflictList(filter, { onOpen, onRows, onSelect, onBulk }) {
     const onclick = (/** @type {MouseEvent} */ event) => {
       if (event.ctrlKey || event.metaKey || event.shiftKey) return;
       event.preventDefault();
-      onOpen(id);
+      onOpen(linkTo(row));
     };
     const disabled = Boolean(resolved && FINAL_KINDS.includes(kind)) || !isWritable(collection);
     bulkButton.hidden &&= disabled;
     const title = element("span", {}, placeName(row), " ", !filter.state && !resolved && badge("warn", "Open"));
-    const link = element("a", { href: at("Conflicts", { id }), "data-id": id, onclick }, title, element("small", {}, `${collection} · ${kind}`), element("small", {}, moment(row.detected)));
+    const link = element("a", { href: at("Conflicts", linkTo(row)), "data-id": id, onclick }, title, element("small", {}, `${collection} · ${kind}`), element("small", {}, moment(row.detected)));
     list.append(element("li", {}, input({ type: "checkbox", "aria-label": `Select ${key}${field ?? ""} in ${collection}`, disabled, onchange }), link));
   };
 
   const load = async (/** @type {string | undefined} */ since) => {
     const wanted = list.children.length + PAGE;
+    const deadline = since ? Infinity : performance.now() + FIRST_SEARCH_MS;
     const more = (/** @type {string} */ label) => button(label, () => (list.lastElementChild?.querySelector("a")?.focus(), load(since)));
     fill(foot, muted("Loading…"));
     try {
@@ -71,10 +75,11 @@ export function conflictList(filter, { onOpen, onRows, onSelect, onBulk }) {
         if (!list.isConnected) return;
         page.conflicts.forEach(add);
         if (page.isLegacy) bulkButton.replaceWith(muted("This node is older than 0.4.0, and lists the oldest conflicts first. For bulk resolution, use “atoll conflicts settle”."));
-        if (page.conflicts[0]) onRows(page.conflicts[0]);
+        if (page.conflicts[0]) onRows(linkTo(page.conflicts[0]));
         since = page.next;
-      } while (since && list.children.length < wanted);
-      fill(foot, since && more("Show more"), page.restricted ? muted("Only conflicts that you may read are listed. There may be others.") : list.children.length === 0 && none(filter));
+      } while (since && list.children.length < wanted && performance.now() < deadline);
+      const rest = list.children.length < wanted ? [muted("Only a part of the ledger has been searched."), more("Continue the search")] : more("Show more");
+      fill(foot, since && rest, page.restricted ? muted("Only conflicts that you may read are listed. There may be others.") : !since && list.children.length === 0 && none(filter));
     } catch (error) {
       fill(foot, element("p.failure", {}, /** @type {Error} */ (error).message), more("Retry"));
     }

@@ -1,5 +1,6 @@
 // The keys of one collection as a table, with a column for each field.
 import { ask, askIfSupported } from "./api.js";
+import { linkByKey } from "./conflict-links.js";
 import { element, fill } from "./element.js";
 import { filterForm, selectorOf } from "./filter.js";
 import { isObject } from "./json.js";
@@ -40,7 +41,7 @@ export async function summaries(collection, keys) {
 }
 
 /** The address of a key's open conflicts. @param {string} collection @param {KeySummary} summary */
-export const conflictsOf = (collection, { key, conflict }) => at("Conflicts", { tab: "open", collection, key, ...(conflict && { id: conflict }) });
+export const conflictsOf = (collection, { key, conflict }) => at("Conflicts", { tab: "open", collection, key, ...(conflict && linkByKey(conflict, collection, key)) });
 
 /** @param {Collection} collection @param {Record<string, string>} filter @param {string | undefined} start */
 async function page(collection, filter, start) {

@@ -65,15 +65,14 @@ export function select(texts, chosen, choose = () => {}) {
   return /** @type {HTMLSelectElement} */ (element("select", { onchange }, options.map(([value, text]) => element("option", { value, selected: value === chosen }, text))));
 }
 
-let noticeEnds = 0;
-
-/** Tells how something came out. A failure stays until the next notice. @param {string} text @param {Tone} tone */
+/** Tells how something came out. A failure stays until the next outcome: a warning, which can arrive at any time, never replaces one. @param {string} text @param {Tone} tone */
 export function notify(text, tone = "good") {
   const place = /** @type {HTMLElement} */ (document.getElementById("notice"));
-  const close = () => fill(place);
-  fill(place, element(`div.notice.${tone}`, {}, element("span", {}, text), element("button", { type: "button", onclick: close }, "Close")));
-  clearTimeout(noticeEnds);
-  if (tone !== "bad") noticeEnds = setTimeout(close, 8000);
+  const close = () => notice.remove();
+  const notice = element(`div.notice.${tone}`, {}, element("span", {}, text), element("button", { type: "button", onclick: close }, "Close"));
+  place.querySelector(tone === "warn" ? ".warn" : ".notice:not(.warn)")?.remove();
+  place.prepend(notice);
+  if (tone !== "bad") setTimeout(close, 8000);
 }
 
 /** A handler that runs once at a time, and tells why it failed. @param {() => unknown} deed */

@@ -2,6 +2,7 @@
 import { Problem } from "./api.js";
 import { similar } from "./conflict-bulk.js";
 import { valueEditor } from "./conflict-editor.js";
+import { linkTo, withoutRecord } from "./conflict-links.js";
 import { readConflict } from "./conflict-reads.js";
 import { isSame, placeName, showValue } from "./conflict-values.js";
 import { collectionOf, resolve } from "./conflict-writes.js";
@@ -19,20 +20,23 @@ const QUESTIONS = {
   revisions: "This document has conflicting revisions. Which is correct? The others will be deleted.",
 };
 
-/** @param {string} id @param {() => void} onChange @param {() => Child} nextButton */
-export function question(id, onChange, nextButton) {
+/** @param {import("./conflict-links.js").ConflictLink} link @param {() => void} onChange @param {() => Child} nextButton */
+export function question(link, onChange, nextButton) {
+  const { id, detected = "" } = link;
   const box = element("div.stack", { tabindex: -1 });
   const load = (/** @type {() => Child} */ ifGone) =>
     later(async () => {
       if (!/^[\da-f]{32}$/i.test(id)) throw new Error("This link is invalid: a conflict ID has 32 hexadecimal digits.");
       try {
-        return show(await readConflict(id));
+        const detail = await readConflict(id);
+        // An earlier conflict of the same document or value has the same ID.
+        return detail.resolution && Date.parse(detail.resolution.time) < Date.parse(detected) ? ifGone() : show(detail);
       } catch (error) {
         if (error instanceof Problem && error.status === 404) return ifGone();
         throw error;
       }
     });
-  const reload = () => fill(box, load(notFound));
+  const reload = () => fill(box, load(() => withoutRecord(link)));
   const show = (/** @type {ConflictDetail} */ detail) => {
     const { conflict } = detail.question;
     const failure = element("div.stack", { tabindex: -1 });
@@ -57,9 +61,6 @@ export function question(id, onChange, nextButton) {
   return box;
 }
 
-const notFound = () =>
-  card("Conflict not found", muted("You may lack permission to read this conflict, or it has not reached this region, or its ledger row has expired. Constraint and revision conflicts leave the ledger when an application’s own write resolves them."));
-
 const dataLink = (/** @type {string} */ collection, /** @type {string} */ key) => element("a", { href: at("Data", { collection, key }) }, "View the key");
 const panel = (/** @type {Child} */ title, /** @type {Child[]} */ ...children) => element("div.conflict-panel", {}, element("h3", {}, title), children);
 
@@ -73,10 +74,10 @@ function unrecorded(conflict, { reply, version }) {
 /** @param {ConflictDetail} detail @param {Decide} decide */
 function summary(detail, decide) {
   const { question: { conflict, tag }, current, resolution } = detail;
-  const { id, collection, kind, key, keys, versions } = conflict;
+  const { collection, kind, key, keys, versions } = conflict;
   const type = collectionOf(conflict)?.type;
   const title = [placeName(conflict), " ", conflict.resolved ? badge("good", "Resolved") : badge("warn", "Open")];
-  const links = element("div.row", {}, keys === undefined && dataLink(collection, key), element("a", { href: at("Conflicts", { id }) }, "Permalink"));
+  const links = element("div.row", {}, keys === undefined && dataLink(collection, key), element("a", { href: at("Conflicts", linkTo(conflict)) }, "Permalink"));
   const facts = element("div.bar", {}, muted(`${collection} · ${kind} · ${conflict.policy} · `, moment(conflict.detected)), links);
   if (kind === "drop") {
     return card(title, facts, element("p", {}, `The collection was dropped in ${versions[0]?.region}, which discarded at least ${counted(keys ?? 0, "concurrent write")}. The ledger does not keep their values.`));

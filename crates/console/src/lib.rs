@@ -17,7 +17,7 @@ macro_rules! files {
 
 const FILES: &[(&str, &str)] = files![
     "advice.js" "api.js" "backups.js" "collections.js" "confirm.js" "conflict-bulk.js" "conflict-editor.js"
-    "conflict-filters.js" "conflict-list.js" "conflict-reads.js" "conflict-values.js" "conflict-writes.js" "conflicts.css"
+    "conflict-filters.js" "conflict-links.js" "conflict-list.js" "conflict-reads.js" "conflict-values.js" "conflict-writes.js" "conflicts.css"
     "conflicts.js" "copies.js" "data.js" "element.js" "filter.js" "findings.js" "host.json" "icon.svg" "index.html"
     "json.js" "keys.js" "main.js" "map.js" "nodes.js" "pager.js" "partitions.js" "parts.js" "patch.js" "people.js" "question.js"
     "redis.js" "removals.js" "runbook.js" "session.js" "sso.js" "store.js" "style.css" "value.js" "writing.js"

@@ -46,6 +46,7 @@ const PAGES = {
   "Resolved conflicts": "Conflicts?tab=resolved",
   "Conflict search without matches": "Conflicts?tab=resolved&search=absent",
   "Conflicts of a rare kind": "Conflicts?tab=all&kind=unique",
+  "State filter that skips all open rows": "Conflicts?tab=resolved&collection=customers",
   Advice: "Conflicts?tab=advice",
   Collections: "Data",
   Documents: "Data?collection=customers",

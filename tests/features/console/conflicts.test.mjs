@@ -18,6 +18,7 @@ test("the Conflicts page", WITH_BROWSER, async (t) => {
   await store.write("eu", "articles", [{ key: "ferry", put: { body: ARTICLE } }]);
   await store.apart(async () => {
     for (const region of ["eu", "us"]) {
+      await store.write(region, "people", [{ key: region, put: { email: "same" } }]);
       await store.write(region, "pages", keys.map((key) => ({ key, put: region })));
       await store.write(region, "pages", [{ key: "ann/home", put: region }]);
       await store.write(region, "orders", [{ key: "readme", putBase64: btoa(MARKUP + EDITED[region]), mediaType: "text/html" }]);
@@ -30,7 +31,7 @@ test("the Conflicts page", WITH_BROWSER, async (t) => {
     }
   });
   const page = await visit(t, `${store.servers.eu}/console/#Conflicts`);
-  const open = (/** @type {string} */ query) => page.goto(`${store.servers.eu}/console/#Conflicts?${query}`);
+  const open = (/** @type {string} */ query) => page.open(`Conflicts?${query}`);
   const answer = (/** @type {string | RegExp} */ name) => page.getByRole("alertdialog").getByRole("button", { name }).click();
   const listed = (/** @type {number} */ count) => until(`${count} rows are listed`, async () => (await page.locator(".conflict-list li").count()) === count);
   const texts = (/** @type {string} */ selector) => loaded(page).then(() => page.locator(`.conflict-versions ${selector}`).allTextContents());
@@ -156,6 +157,38 @@ test("the Conflicts page", WITH_BROWSER, async (t) => {
     await page.shows("Hot keys");
     await page.follow("ferry");
     await listed(1);
+  });
+
+  await t.test("pauses a long search, and does not report it as empty", async () => {
+    await page.route("**/inspect/conflicts?*", (route) => route.fulfill({ json: { conflicts: [], restricted: false, next: "2020-01-01T00:00:00Z" } }));
+    await open("tab=open&collection=articles");
+    await page.shows("Only a part of the ledger");
+    assert.equal(await page.getByText("No open conflicts").count(), 0);
+    await page.unroute("**/inspect/conflicts?*");
+    await page.press("Continue the search");
+    await listed(1);
+  });
+
+  await t.test("links to the stored result of a conflict that an ordinary write ended, and not to an older record", async () => {
+    const branch = (/** @type {string} */ name) => store.call("PUT", "eu", "/couch/notes/ann/ended?new_edits=false", { _rev: `1-${name}`, name });
+    for (const name of ["a", "b"]) await branch(name);
+    await store.atoll("eu", "conflicts", "resolve", (await store.open("collection=notes")).at(-1).id, "--take", "1-a");
+    await branch("c");
+    await open("tab=open&search=ended");
+    await page.follow("Permalink");
+    await store.call("DELETE", "eu", "/couch/notes/ann/ended?rev=1-a");
+    await page.reload();
+    await page.shows("Current result");
+    assert.match((await texts("pre")).join(), /"name": "c"/);
+
+    await open("tab=open&kind=unique");
+    await page.follow(/unique/);
+    await store.write("eu", "people", [{ key: "eu", delete: true }, { key: "us", patch: { email: "changed" } }]);
+    await page.reload();
+    assert.match((await texts(".conflict-panel")).join(), /^eu in people.*does not exist.*us in peopleWritten in eu on .*"changed"/s);
+    const { siblings } = await store.call("GET", "eu", "/v1/collections/people/keys/us?siblings=true");
+    assert.equal(await page.locator(".conflict-panel time").getAttribute("datetime"), siblings[0].time);
+    await open("tab=open&key=ferry");
   });
 
   await t.test("lets an owner resolve, names the user, and never reports hidden conflicts as none", async () => {

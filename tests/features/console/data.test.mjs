@@ -162,4 +162,14 @@ test("the Data page", WITH_BROWSER, async (t) => {
     await page.open("Data?collection=customers&key=c11");
     await page.shows("Not all regions could be read");
   });
+
+  await t.test("keeps the failure of a save visible when a finding arrives", async () => {
+    await page.enter("Value", "{");
+    await page.press("Save");
+    await page.shows("Invalid JSON");
+    const json = { regions: [], findings: [{ name: "Example", subject: "eu", summary: "example" }] };
+    await page.route("**/v1/overview", (route) => route.fulfill({ json }));
+    await page.shows("New finding: example");
+    assert.match((await texts(".notice.bad")).join(), /Invalid JSON/);
+  });
 });

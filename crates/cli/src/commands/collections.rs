@@ -106,6 +106,10 @@ fn row(one: &CollectionSummary) -> [String; 8] {
         one.policy.clone().unwrap_or_else(|| "-".to_owned()),
         writes,
         indexes,
-        one.open_conflicts.map_or_else(unknown, wording::count),
+        match (one.open_conflicts, one.policy.as_deref()) {
+            // The count does not run merge functions.
+            (Some(open), Some("Custom")) if open > 0 => format!("≤ {}", wording::count(open)),
+            (open, _) => open.map_or_else(unknown, wording::count),
+        },
     ]
 }
