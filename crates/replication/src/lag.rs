@@ -74,6 +74,19 @@ impl LagMeter {
         }
     }
 
+    /// Changes what the link carries, as a failover does. The backlog that it still carries keeps its age.
+    pub fn carry(&mut self, carries: Carries) {
+        self.carries = carries;
+        if carries == Carries::OwnEntries {
+            let source = self.source;
+            let marked = self.marks.iter_mut().map(|(_, vector)| vector);
+            for vector in marked.chain([&mut self.announced]) {
+                let own: VersionVector = vector.iter().filter(|&(r, _)| r == source).collect();
+                *vector = own;
+            }
+        }
+    }
+
     /// A heartbeat came.
     pub fn on_heartbeat(&mut self, heartbeat: &Heartbeat, now: Now) {
         let counts = |r: ReplicaId| match self.carries {
@@ -258,6 +271,20 @@ mod tests {
         let mut meter = meter(Carries::OwnEntries);
         meter.on_heartbeat(&beat(0, &[(A, 1), (B, 7)]), at(20));
         assert_eq!(read(&meter, &[(A, 1)], 500), (Some(20), 0));
+    }
+
+    #[test]
+    fn a_backlog_keeps_its_age_through_failover_and_failback() {
+        let mut meter = meter(Carries::OwnEntries);
+        meter.on_heartbeat(&beat(0, &[(A, 5), (B, 7)]), at(20));
+        meter.carry(Carries::Everything);
+        meter.on_heartbeat(&beat(40_000, &[(A, 5), (B, 7)]), at(40_020));
+        assert_eq!(read(&meter, &[(A, 1)], 41_000), (Some(41_000), 11));
+        meter.carry(Carries::OwnEntries);
+        assert_eq!(read(&meter, &[(A, 1)], 42_000), (Some(42_000), 4));
+        meter.on_applied(&vector(&[(A, 5)]));
+        meter.on_heartbeat(&beat(43_000, &[(A, 6), (B, 7)]), at(43_020));
+        assert_eq!(read(&meter, &[(A, 5)], 44_000), (Some(4000), 1));
     }
 
     /// What a meter says that forgets nothing: the last heartbeat whose vector is applied.

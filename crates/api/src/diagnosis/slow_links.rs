@@ -34,7 +34,10 @@ fn slow(from: &str, to: &str) -> Found {
 }
 
 fn evidence(link: &SlowLink) -> Vec<String> {
-    let rate = |bytes: u64| format!("{} kB/s", bytes / 1000);
+    let rate = |bytes: u64| match bytes {
+        0..1000 => format!("{bytes} B/s"),
+        _ => format!("{} kB/s", bytes / 1000),
+    };
     let outlook = match link.catch_up_seconds {
         None => "is not shrinking".to_owned(),
         Some(seconds @ 0..120) => format!("will be gone in about {seconds} seconds"),

@@ -81,6 +81,7 @@ impl Inbound {
             revision: 0,
             revisions: Revisions::default(),
             skipped_probe: false,
+            is_mid_batch: false,
             sender: Sender::default(),
         };
         self.links.entry(from.clone()).or_default().open = Some(open);

@@ -50,6 +50,8 @@ pub(super) struct Open {
     pub(super) revisions: Revisions,
     /// Whether the last tick sent no clock probe.
     pub(super) skipped_probe: bool,
+    /// Whether a batch has partly arrived.
+    pub(super) is_mid_batch: bool,
     pub(super) sender: Sender,
 }
 
@@ -281,7 +283,8 @@ impl Inbound {
             inputs,
         } = received;
         let now = self.node.host.clock.now();
-        if self.connection(from, link).is_some() {
+        if let Some(open) = self.connection(from, link) {
+            open.is_mid_batch = is_mid_batch;
             self.inbox.on_bytes(link, bytes, is_mid_batch, now.elapsed);
         }
         for input in inputs {

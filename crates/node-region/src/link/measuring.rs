@@ -26,7 +26,7 @@ const KNOWN_WITHIN: Duration = Duration::from_secs(10);
 #[derive(Default)]
 pub(super) struct Meter {
     pub(super) lag: Option<LagMeter>,
-    of: Option<(ReplicaId, Carries)>,
+    source: Option<ReplicaId>,
     pub(super) offset_ms: i64,
     pub(super) rtt: Option<Duration>,
 }
@@ -34,8 +34,10 @@ pub(super) struct Meter {
 impl Meter {
     /// From now on it measures a link from `source` that carries this.
     pub(super) fn is_of(&mut self, source: ReplicaId, carries: Carries) {
-        if self.of.replace((source, carries)) != Some((source, carries)) {
+        if self.source.replace(source) != Some(source) {
             self.lag = Some(LagMeter::new(source, carries, SILENT_AFTER));
+        } else if let Some(lag) = &mut self.lag {
+            lag.carry(carries);
         }
     }
 }
@@ -163,6 +165,7 @@ impl Inbound {
                 .traffic
                 .path(from)
                 .received_bytes(Purpose::Replication),
+            is_mid_batch: open.is_some_and(|open| open.is_mid_batch),
             rtt_seconds: rtt.map(|rtt| rtt.as_secs_f64()),
         };
         // The kernel accepts connections for a frozen source, too.

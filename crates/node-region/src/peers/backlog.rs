@@ -20,6 +20,7 @@ struct Sample {
     at: Duration,
     entries: u64,
     received_bytes: u64,
+    is_mid_batch: bool,
     awaits_network: bool,
 }
 
@@ -36,6 +37,7 @@ impl Backlog {
             at: now,
             entries: gauge.lag_entries,
             received_bytes: gauge.received_bytes,
+            is_mid_batch: gauge.is_mid_batch,
             // With a longer apply queue, the receiver is the bottleneck.
             awaits_network: gauge.queue_bytes < gauge.credit_bytes / 4
                 && 2 * gauge.queue_entries < gauge.lag_entries,
@@ -53,8 +55,14 @@ impl Backlog {
             last.received_bytes.saturating_sub(first.received_bytes) * 1000 / span_ms;
         link.backlog_entries = last.entries;
         link.catch_up_seconds = self.catch_up_seconds();
-        let waiting = self.0.iter().filter(|sample| sample.awaits_network).count();
-        (link.bytes_per_second >= DATA_RATE_MIN && 2 * waiting > self.0.len()).then_some(link)
+        // Congestion can slow data down to the rate of heartbeats.
+        let is_delivering = link.bytes_per_second >= DATA_RATE_MIN
+            || (link.bytes_per_second > 0 && self.mostly(|sample| sample.is_mid_batch));
+        (is_delivering && self.mostly(|sample| sample.awaits_network)).then_some(link)
+    }
+
+    fn mostly(&self, applies: impl Fn(&Sample) -> bool) -> bool {
+        2 * self.0.iter().filter(|&sample| applies(sample)).count() > self.0.len()
     }
 
     /// Extrapolates from the peak, so that a bulk load gets an estimate soon after it ends.
@@ -102,6 +110,19 @@ mod tests {
         );
         let growing = after_ten_seconds(|gauge, second| gauge.lag_entries = 10 + second);
         assert_eq!(growing.unwrap().catch_up_seconds, None);
+    }
+
+    #[test]
+    fn a_trickle_is_a_slow_link_only_while_a_batch_is_arriving() {
+        for (rate, is_mid_batch, is_slow) in
+            [(300_u64, true, true), (300, false, false), (0, true, false)]
+        {
+            let link = after_ten_seconds(|gauge, second| {
+                gauge.received_bytes = rate * second;
+                gauge.is_mid_batch = is_mid_batch;
+            });
+            assert_eq!(link.is_some(), is_slow, "{rate} B/s, {is_mid_batch}");
+        }
     }
 
     #[test]

@@ -65,6 +65,8 @@ pub(crate) struct Gauge {
     pub(crate) rtt_seconds: Option<f64>,
     /// All replication bytes that this node has received from the source.
     pub(crate) received_bytes: u64,
+    /// Whether a batch has partly arrived.
+    pub(crate) is_mid_batch: bool,
 }
 
 /// A link, for those who watch.
