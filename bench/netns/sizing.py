@@ -14,10 +14,12 @@ from .measure import BenchmarkError, Figures, Run, wait
 from .network import ROUND_TRIP_SECONDS, Network
 from .store import Node, Store
 
-VALUE_BYTES = 100_000
+VALUE_BYTES = 500_000
+# Values repeat after 64 MB, which is beyond every compression window.
+DISTINCT_VALUES = 128
 VERIFIED_KEYS = 100
 # Three copies, with room for logs and compaction.
-DISK_FACTOR = 4
+DISK_FACTOR = 3.5
 DISK_RESERVE_BYTES = 2 * 10**9
 # A transfer that is slower than this has failed.
 BYTES_PER_SECOND_MIN = 10**6
@@ -48,9 +50,10 @@ class LargeStore:
         source, count = self._source, self._size // VALUE_BYTES
         self._store.start(node=source.member, nodes=[source.member])
         source.shorten_log()
+        values = [os.urandom(VALUE_BYTES) for _ in range(DISTINCT_VALUES)]
         start = time.monotonic()
         for number in range(count):
-            key, value = f"value-{number:09}", os.urandom(VALUE_BYTES)
+            key, value = f"value-{number:09}", number.to_bytes(8, "big") + values[number % DISTINCT_VALUES][8:]
             self._wait("a write", partial(self._write, key, value))
             if (count - 1 - number) % max(1, count // VERIFIED_KEYS) == 0:
                 self._checksums[key] = zlib.crc32(value)
