@@ -99,6 +99,8 @@ impl Level {
     pub const DOCUMENT_MERGES: Level = Level::TENTH;
     /// Deleted and expired counters are garbage-collected.
     pub const COUNTER_GC: Level = Level::TENTH;
+    /// Anti-entropy compares many chunks in one request.
+    pub const SPAN_DIGESTS: Level = Level::TENTH;
     /// Mixed keys can be streams.
     pub const STREAMS: Level = Level::TENTH;
     /// Repeated inserts at one place of a list do not exhaust its positions.

@@ -14,9 +14,9 @@ use atoll_api::http::ComparedStatus;
 use atoll_core::member::Member;
 use atoll_core::wire::pb;
 use atoll_core::{Level, MemberState, RegionName, VersionVector};
-use atoll_replication::comparing;
+use atoll_replication::comparing::{self, SPAN_CHUNKS, Stride};
 use atoll_replication::stamp::Past;
-use atoll_store::compare::{self, Excerpt, Records};
+use atoll_store::compare::{self, Excerpt, Records, Span};
 use atoll_store::copy;
 use atoll_store::engine::Read;
 use atoll_store::records::difference::{self, Difference};
@@ -83,7 +83,7 @@ impl Comparing {
 
 pub(crate) async fn walk(inner: Arc<Comparing>) {
     let (mut from, mut began, mut peer, mut failures) = (Bytes::new(), Duration::ZERO, None, 0);
-    let mut pause = REST;
+    let (mut pause, mut stride) = (REST, Stride::default());
     loop {
         chores::rest(pause).await;
         pause = REST;
@@ -107,15 +107,18 @@ pub(crate) async fn walk(inner: Arc<Comparing>) {
                 )
             });
         }
-        match Box::pin(inner.compare(from.clone(), peer.as_mut().map(|(_, peer)| peer))).await {
+        let asked = peer.as_mut().map(|(_, peer)| peer);
+        match Box::pin(inner.compare_next(from.clone(), asked, &mut stride)).await {
             Ok((to, rest)) if to < compare::END => (from, pause) = (to, rest),
             Ok((_, rest)) => {
                 inner.found().round_began = began;
                 (from, pause, failures) = (Bytes::new(), rest.max(REST), 0);
+                stride = Stride::default();
             }
             Err(why) => {
                 chores::failed(why);
                 failures += 1;
+                stride = Stride::default();
             }
         }
     }
@@ -200,7 +203,67 @@ impl Comparing {
     }
 
     /// Compares the next slots. Answers with where they end, and how long to rest.
-    async fn compare(
+    async fn compare_next(
+        &self,
+        from: Bytes,
+        peer: Option<&mut Peer>,
+        stride: &mut Stride,
+    ) -> Result<(Bytes, Duration), String> {
+        let has_spans = self.raft.catalog().level >= Level::SPAN_DIGESTS;
+        let peer = match peer {
+            Some(peer) if has_spans && peer.region != self.raft.identity.region => peer,
+            other => return self.compare_chunk(from, other).await,
+        };
+        let pause_min = comparing::wide_area_pause(with_data(&self.raft.catalog()).len());
+        if !stride.is_span() {
+            let (to, pause) = self.compare_chunk(from, Some(peer)).await?;
+            stride.on_chunk();
+            let is_last = to == compare::END;
+            return Ok((to, if is_last { pause.max(pause_min) } else { pause }));
+        }
+        match self.compare_span(from.clone(), peer).await? {
+            (Some(to), pause) => Ok((to, pause.max(pause_min))),
+            (None, pause) => {
+                stride.on_mismatch();
+                Ok((from, pause))
+            }
+        }
+    }
+
+    /// Returns the span's end if both copies are intact and equal, and how long to rest.
+    async fn compare_span(
+        &self,
+        from: Bytes,
+        peer: &mut Peer,
+    ) -> Result<(Option<Bytes>, Duration), String> {
+        let (start, end) = (from.clone(), compare::END);
+        let (Span { bounds, digest }, work) = self
+            .timed(move |read| Span::read(read, &start, &end, SPAN_CHUNKS))
+            .await?;
+        let to = bounds.to;
+        let question = Question {
+            range: Range {
+                from,
+                to: to.clone(),
+            },
+            vector: bounds.vector,
+            wants_records: false,
+            wants_span: true,
+            stamps: self.rollback.stamps_for(&VersionVector::new()),
+        };
+        let answer: Answer = peer
+            .ask(&self.raft, &self.board, Wants::Compare(question))
+            .await?;
+        let is_equal = answer.records.to == to
+            && digest.is_some_and(|digest| digest.to_be_bytes() == answer.digest[..]);
+        let their_work = Duration::from_micros(answer.work_micros);
+        Ok((
+            is_equal.then_some(to),
+            comparing::pause(work, their_work, answer.askers),
+        ))
+    }
+
+    async fn compare_chunk(
         &self,
         from: Bytes,
         peer: Option<&mut Peer>,
@@ -223,6 +286,7 @@ impl Comparing {
             range: range(&mine),
             vector: mine.vector().into(),
             wants_records: false,
+            wants_span: false,
             stamps: self.rollback.stamps_for(mine.vector()),
         };
         let answer: Answer = peer
@@ -253,6 +317,7 @@ impl Comparing {
             range,
             vector,
             wants_records,
+            wants_span,
             stamps,
         } = question;
         let incarnation = self.raft.published.incarnation();
@@ -272,6 +337,14 @@ impl Comparing {
             ));
         }
         let read = self.timed(move |read| {
+            if wants_span {
+                // The same slots can fill more chunks here.
+                let span = Span::read(read, &range.from, &range.to, 2 * SPAN_CHUNKS)?;
+                let digest = span
+                    .digest
+                    .map(|digest| Bytes::copy_from_slice(&digest.to_be_bytes()));
+                return Ok((span.bounds, digest.unwrap_or_default()));
+            }
             let records = Records::read(read, range.from, range.to)?;
             Ok(match wants_records {
                 true => (records, Bytes::new()),

@@ -7,6 +7,51 @@ use atoll_core::{ReplicaId, Timestamp};
 /// What a question costs beside the work that is measured.
 const OVERHEAD: Duration = Duration::from_millis(1);
 
+/// The chunks that one request to another region covers, where no writes interfere.
+pub const SPAN_CHUNKS: usize = 64;
+/// A span that differs was probably written to, so the next ones are likely to differ too.
+const CHUNKS_AFTER_MISMATCH: usize = 4 * SPAN_CHUNKS;
+
+/// Chooses the size of each request in one round. A span saves traffic, but only a single chunk can tell corruption from recent writes.
+#[derive(Debug)]
+pub struct Stride {
+    chunks_before_span: usize,
+}
+
+impl Default for Stride {
+    /// Starts with a single chunk, which completes the round of a small store, and tests a peer cheaply.
+    fn default() -> Self {
+        Stride {
+            chunks_before_span: 1,
+        }
+    }
+}
+
+impl Stride {
+    /// Whether the next request should cover a span.
+    #[must_use]
+    pub fn is_span(&self) -> bool {
+        self.chunks_before_span == 0
+    }
+
+    /// A single chunk was compared.
+    pub fn on_chunk(&mut self) {
+        self.chunks_before_span = self.chunks_before_span.saturating_sub(1);
+    }
+
+    /// A span differed, and has to be compared again.
+    pub fn on_mismatch(&mut self) {
+        self.chunks_before_span = CHUNKS_AFTER_MISMATCH;
+    }
+}
+
+/// The shortest pause after a span or a round between regions. With more `regions`, requests are larger, and gossip leaves less of
+/// an idle link's 1 kB/s.
+#[must_use]
+pub fn wide_area_pause(regions: usize) -> Duration {
+    Duration::from_secs((4 * regions.saturating_sub(3) as u64).clamp(10, 60))
+}
+
 /// What one node has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Vote<T> {
@@ -116,6 +161,20 @@ mod tests {
         ] {
             assert_eq!(judged(regions, writer), expected, "{regions}");
         }
+    }
+
+    #[test]
+    fn every_chunk_of_a_differing_span_is_compared_before_spans_resume() {
+        let mut stride = Stride::default();
+        assert!(!stride.is_span());
+        stride.on_chunk();
+        assert!(stride.is_span());
+        stride.on_mismatch();
+        for _ in 0..4 * SPAN_CHUNKS {
+            assert!(!stride.is_span());
+            stride.on_chunk();
+        }
+        assert!(stride.is_span());
     }
 
     #[test]

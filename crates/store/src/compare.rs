@@ -80,6 +80,51 @@ pub struct Excerpt {
     drops: Drops,
 }
 
+/// The digest of consecutive chunks. Unlike an [`Excerpt`], it holds no slots, and cannot be advanced to another vector.
+pub struct Span {
+    /// The range and its vector, without slots.
+    pub bounds: Records,
+    /// Independent of where chunks end, which differs between regions. `None` if a slot is corrupt.
+    pub digest: Option<u128>,
+}
+
+impl Span {
+    /// Reads at most `chunks_max` chunks of a range from a snapshot, one at a time.
+    ///
+    /// # Errors
+    /// If they cannot be read.
+    pub fn read(
+        read: &dyn Read,
+        from: &Bytes,
+        to: &Bytes,
+        chunks_max: usize,
+    ) -> Result<Span, StoreError> {
+        let (mut end, mut digest, mut is_intact) = (from.clone(), 0_u128, true);
+        for _ in 0..chunks_max {
+            let chunk = Records::read(read, end, to.clone())?.decode()?;
+            is_intact &= !chunk.is_damaged();
+            for (key, slot) in chunk.compared() {
+                let mut bytes = canonical(slot);
+                bytes.extend_from_slice(key);
+                digest ^= XxHash3_128::oneshot(&bytes);
+            }
+            end = chunk.to;
+            if end == *to {
+                break;
+            }
+        }
+        Ok(Span {
+            bounds: Records {
+                from: from.clone(),
+                to: end,
+                vector: (&query::applied(read)?.vector).into(),
+                ..Records::default()
+            },
+            digest: is_intact.then_some(digest),
+        })
+    }
+}
+
 impl Records {
     /// Reads the first slots of a range from a snapshot.
     ///
@@ -247,13 +292,17 @@ impl Excerpt {
     #[must_use]
     pub fn digest(&self) -> u128 {
         let mut bytes = Vec::new();
-        for (key, slot) in &self.slots {
-            if !slot.siblings.is_empty() || !slot.counter.is_empty() || slot.is_damaged {
-                bytes.extend_from_slice(key);
-                bytes.extend(canonical(slot));
-            }
+        for (key, slot) in self.compared() {
+            bytes.extend_from_slice(key);
+            bytes.extend(canonical(slot));
         }
         XxHash3_128::oneshot(&bytes)
+    }
+
+    fn compared(&self) -> impl Iterator<Item = (&Bytes, &Slot)> {
+        self.slots.iter().filter(|(_, slot)| {
+            !slot.siblings.is_empty() || !slot.counter.is_empty() || slot.is_damaged
+        })
     }
 
     fn apply(&mut self, entry: &Entry) {

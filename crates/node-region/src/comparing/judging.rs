@@ -144,6 +144,7 @@ impl Comparing {
             range: range.clone(),
             vector: (&*self.raft.vector()).into(),
             wants_records: true,
+            wants_span: false,
             stamps: self.rollback.stamps_for(&VersionVector::new()),
         };
         let addresses = |region: &RegionName| match *region == self.raft.identity.region {

@@ -22,6 +22,9 @@ pub struct Question {
     /// There is no answer unless these are the same entries there.
     #[prost(message, repeated, tag = "4")]
     pub(crate) stamps: Vec<Stamp>,
+    /// Requests the digest of a [`Span`](atoll_store::compare::Span), which is empty if a slot is corrupt.
+    #[prost(bool, tag = "5")]
+    pub(crate) wants_span: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -47,6 +47,7 @@ mod retries;
 mod revisions;
 mod rules;
 mod shown;
+mod spans;
 mod stable;
 mod texts;
 mod transfer;
