@@ -75,6 +75,11 @@ def merge_null(eu: Node, _us: Node) -> None:
     eu.call("POST", key_path("nullable", "a") + "/ops", {"merge": {"owner": None}})
 
 
+def exceed_64_bits(eu: Node, _us: Node) -> None:
+    for amount in (2**63 - 1, 2**63 - 1, 1 - 2**63, 2 - 2**63):
+        eu.call("POST", key_path("wide", "a") + "/ops", {"increment": amount, "oversized": True})
+
+
 def change_policy(eu: Node, _us: Node) -> None:
     """Changes a policy and reverts it, which leaves a record for the change feed."""
     declared = eu.overrides["collections"]
@@ -200,6 +205,7 @@ FEATURES = [
     Feature(10, [{"name": "boards", "type": "Revisions", "databaseAdmins": "Administrators"}], declare_issuer),
     Feature(10, [{"name": "imported", "type": "Mixed"}], append_to_list),
     Feature(10, [{"name": "nullable", "type": "Document"}], merge_null),
+    Feature(10, [{"name": "wide", "type": "Counter"}], exceed_64_bits),
     Feature(10, connected=log_in),
     Feature(10, [{"name": "mirrored", "type": "Register"}], change_policy),
     Feature(10, [{"name": "disputed", "type": "Register", "conflicts": {"policy": "KeepSiblings"}}], partitioned=write_draft),

@@ -1,6 +1,6 @@
 //! Keys of type Text. [`Client::restore`] brings a deleted one back.
 
-use atoll_api::http::{Receipt, TextQuery, media_type};
+use atoll_api::http::{Receipt, TextQuery, media_type, oversized};
 use bytes::Bytes;
 use http::Method;
 
@@ -50,5 +50,20 @@ impl Client {
             options,
         )
         .await
+    }
+
+    /// Adds an update that may take a text beyond the ordinary size limit.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn import_text_part(
+        &self,
+        collection: &str,
+        key: &str,
+        part: Bytes,
+    ) -> Result<Receipt, ClientError> {
+        let url = self.address(&["v1", "collections", collection, "keys", key, "ops"])?;
+        let request = Request::new(Method::POST, url).body(oversized::TEXT_PART, part);
+        self.write(request, &WriteOptions::default()).await
     }
 }

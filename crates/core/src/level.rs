@@ -97,6 +97,8 @@ impl Level {
     pub const MIXED_APPENDS: Level = Level::TENTH;
     /// Documents have the operation `merge`.
     pub const DOCUMENT_MERGES: Level = Level::TENTH;
+    /// Operations accept the flag `oversized`.
+    pub const OVERSIZED_WRITES: Level = Level::TENTH;
     /// Deleted and expired counters are garbage-collected.
     pub const COUNTER_GC: Level = Level::TENTH;
     /// Anti-entropy compares many chunks in one request.

@@ -8,6 +8,7 @@
 //! | [`updates`], [`folding`] | check and merge updates, and store few in place of many |
 //! | [`document`], [`shown`], [`undo`] | load them into `yrs`, to show a text or to take it back to what it was |
 //! | [`hazards`], [`repair`] | reject or neutralize items that would make a text unreadable |
+//! | [`parts`] | imports a text that exceeds one update |
 //! | [`isolated`] | runs `yrs` in a worker process |
 
 mod clocks;
@@ -20,6 +21,7 @@ mod hazards;
 mod isolated;
 pub mod lib0;
 mod merged;
+pub mod parts;
 mod repair;
 mod run;
 pub mod shape;

@@ -9,7 +9,7 @@ use bytes::Bytes;
 
 use atoll_api::http::{
     BatchFault, BatchItem, BatchItems, Change, REQUEST_BYTES_MAX, RawJson, Reason, VALUE_BYTES_MAX,
-    media_type,
+    media_type, oversized,
 };
 use atoll_core::DataType;
 use atoll_core::Value;
@@ -269,8 +269,22 @@ fn action(change: Change<'_>) -> Result<Action, Refused> {
         Change::PutBase64 { data, media_type } => Action::Put(bytes(data, media_type)?),
         Change::Patch(json) => Action::Patch(text(json)?),
         Change::Delete => Action::Delete,
+        Change::Ops(json) if is_oversized(json.get()) => {
+            Action::Ops(Bytes::copy_from_slice(json.get().as_bytes()))
+        }
         Change::Ops(json) => write::operations(text(json)?),
     })
+}
+
+/// Whether the operations need the higher size limit, ask for it, and stay within it.
+fn is_oversized(operations: &str) -> bool {
+    #[derive(serde::Deserialize)]
+    struct Flag {
+        oversized: bool,
+    }
+    operations.len() > VALUE_BYTES_MAX
+        && oversized::fits(operations)
+        && serde_json::from_str::<Flag>(operations).is_ok_and(|flag| flag.oversized)
 }
 
 fn text(json: &RawJson) -> Result<Bytes, Refused> {

@@ -9,7 +9,9 @@ use bytes::Bytes;
 use http::{StatusCode, Uri};
 use serde::Deserialize;
 
-use atoll_api::http::{Reason, RootKind, TextQuery, TextVersion, TextVersions, media_type};
+use atoll_api::http::{
+    Reason, RootKind, TextQuery, TextVersion, TextVersions, media_type, oversized,
+};
 use atoll_core::intent::Rejection;
 use atoll_core::text::{self, Change};
 use atoll_core::{Timestamp, Value};
@@ -116,7 +118,9 @@ pub(super) async fn asked(
     text: &Text,
 ) -> Result<Asked, Refused> {
     let body = body::read(http, body, TEXT_BYTES_MAX).await?;
-    let update: Bytes = if matches!(&head.media, Media::Other(media) if **media == *media_type::BYTES)
+    let is_part = matches!(&head.media, Media::Other(media) if **media == *oversized::TEXT_PART);
+    let update: Bytes = if is_part
+        || matches!(&head.media, Media::Other(media) if **media == *media_type::BYTES)
     {
         body.clone()
     } else {
@@ -151,6 +155,10 @@ pub(super) async fn asked(
     let update = Checked::of(update, http.data())
         .await?
         .map_err(Rejection::from)?;
+    if is_part {
+        let part = Box::pin(yjs::parts::admit(text, update.bytes)).await?;
+        return Ok(Asked::Change(Change::Update(part)));
+    }
     let me = node.replica();
     let ((mut bytes, due), _) = text
         .read(move |reader| Ok((reader.text.bytes(), reader.text.due(me))))

@@ -24,6 +24,7 @@ mod listing;
 mod members;
 mod nodes;
 mod operations;
+pub mod oversized;
 mod overview;
 mod problem;
 mod query;

@@ -112,6 +112,7 @@ fn operations() -> Shape {
         ),
         ("put", by_name(&any())),
         ("merge", by_name(&any())),
+        ("oversized", flag()),
         ("restore", flag()),
         ("purge", flag()),
         ("touch", flag()),

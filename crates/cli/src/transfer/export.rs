@@ -12,7 +12,7 @@ use atoll_client::{Client, ReadOptions};
 use super::checkpoint::{Checkpoint, Exporting};
 use super::form::Form;
 use super::leaves::Database;
-use super::{drops, oversized, texts};
+use super::{drops, texts};
 use crate::failure::Failure;
 use crate::output;
 use crate::progress;
@@ -93,8 +93,8 @@ impl Export {
         let (mut written, resume_at) = (0, sink.resume_at());
         let mut write = |items: &[KeyItem], deleted: &[String]| {
             for item in items {
-                if let Some(limit) =
-                    data_type.and_then(|kind| oversized::exceeded_limit(kind, item))
+                if data_type == Some(DataType::Text)
+                    && let Some(limit) = texts::exceeded_limit(item)
                 {
                     output::note(&format!(
                         "An import will reject key {:?}: {limit}. Reduce the value, or take a backup.",

@@ -6,6 +6,8 @@ use atoll_api::http::{BatchItem, ExpiresAfter, KeyItem, RawJson};
 use atoll_api::manifest::DataType;
 use serde_json::{Map, Value, json};
 
+use super::counters;
+
 /// Makes the write of a key and its value.
 ///
 /// Writing it twice leaves the same state as writing it once: counters are set, not raised.
@@ -106,8 +108,8 @@ fn set_json(
         DataType::Counter => {
             // Cells of a table are text.
             let digits = value.get().trim_matches('"');
-            let number: i64 =
-                serde_json::from_str(digits).map_err(|_| wrong("a whole number within 64 bits"))?;
+            let number =
+                counters::amount(digits).ok_or_else(|| wrong("a whole number within 64 bits"))?;
             operation.ops = Some(raw(&json!({ "reset": true, "increment": number }))?);
         }
         DataType::Set => match parsed(&value)? {
@@ -115,7 +117,18 @@ fn set_json(
             _ => return Err(wrong("an array")),
         },
         DataType::Map => match parsed(&value)? {
-            Value::Object(fields) => operation.ops = Some(raw(&by_type(fields, field_types))?),
+            Value::Object(mut fields) => {
+                // Parsing has rounded the counters beyond 64 bits.
+                for (quoted, digits) in crate::json::members(value.get()).unwrap_or_default() {
+                    if let Some(name) = crate::json::unquoted(quoted)
+                        && field_types.get(&name) == Some(&DataType::Counter)
+                        && let Some(sum) = counters::amount(digits)
+                    {
+                        fields.insert(name, sum);
+                    }
+                }
+                operation.ops = Some(raw(&by_type(fields, field_types))?);
+            }
             _ => return Err(wrong("an object")),
         },
     }

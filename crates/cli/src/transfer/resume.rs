@@ -10,7 +10,7 @@ use atoll_client::{Client, ReadOptions};
 use serde_json::Value;
 
 use super::reading::Reading;
-use super::{line, siblings};
+use super::{counters, line, siblings};
 use crate::failure::Failure;
 
 const KEYS_PER_READ: usize = 1000;
@@ -60,7 +60,9 @@ pub(super) async fn can_skip(
                 } else if is_stored(write, item, data_type) == Some(true) {
                     // Of several records for one key, the last one wins.
                     changed.remove(&write.key);
-                } else if data_type == DataType::Set {
+                } else if data_type == DataType::Set
+                    || counters::take_excess(&mut write.clone()).is_some()
+                {
                     is_complete = false;
                 } else {
                     changed.insert(write.key.clone());

@@ -7,8 +7,8 @@ use atoll_api::manifest::DataType;
 use atoll_client::{Client, ClientError, WriteOptions};
 use futures_util::future::join_all;
 
-use super::siblings;
 use super::split::{PAYLOAD_BYTES_MAX, needs_level_ten, split};
+use super::{counters, siblings};
 use crate::failure::Failure;
 
 /// Writes of one key each that are on their way at once.
@@ -54,9 +54,12 @@ impl Numbered {
         (delete.collection, delete.key) = (write.collection.clone(), write.key.clone());
         delete.delete = std::mem::take(&mut write.delete);
         let has_change = !delete.delete || write.change().is_ok();
-        [has_change.then_some(write), delete.delete.then_some(delete)]
+        let excess = counters::take_excess(&mut write).unwrap_or_default();
+        has_change
+            .then_some(write)
             .into_iter()
-            .flatten()
+            .chain(excess)
+            .chain(delete.delete.then_some(delete))
     }
 }
 

@@ -2,7 +2,9 @@
 //!
 //! Applying all parts in order equals the original write, even after an earlier attempt stopped halfway.
 
-use atoll_api::http::{BatchItem, REQUEST_BYTES_MAX, RawJson, VALUE_BYTES_MAX, mixed_names};
+use atoll_api::http::{
+    BatchItem, REQUEST_BYTES_MAX, RawJson, VALUE_BYTES_MAX, mixed_names, oversized,
+};
 use atoll_api::manifest::DataType;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -14,6 +16,8 @@ pub(super) const PAYLOAD_BYTES_MAX: usize = REQUEST_BYTES_MAX - (16 << 10);
 const PATH_BYTES_MAX: usize = 4096;
 /// Smaller values of declared fields, such as foreign keys, never get a placeholder.
 const SMALL_FIELD_BYTES: usize = 8 << 10;
+/// Ends the operations for a single field that exceeds an ordinary write.
+const OVERSIZED: &str = r#","oversized":true}"#;
 
 /// Parts that set at most `slots_max` fields or elements each. Returns `None` if something indivisible is too large.
 ///
@@ -50,6 +54,10 @@ pub(super) fn split(
         }
     };
     packer.flush();
+    if data_type == DataType::Document && packer.parts.first()?.len() > bytes_max {
+        // PUT has no oversized form.
+        packer.parts.insert(0, "{}".to_owned());
+    }
     let (count, mut parts) = (packer.parts.len(), Vec::new());
     for (index, text) in packer.parts.into_iter().enumerate() {
         let mut part = BatchItem::default();
@@ -62,12 +70,11 @@ pub(super) fn split(
             parts.push(delete);
         }
         let text = if is_binary { in_base64(&text)? } else { text };
-        if text.len() > bytes_max {
-            return None;
-        }
         (part.expires_after, part.expires_at) = (write.expires_after, write.expires_at);
         part.delete = write.delete && index + 1 == count;
-        let (change, text) = if index < puts && !is_binary {
+        let (change, text) = if text.len() > bytes_max {
+            (&mut part.ops, as_oversized(&text, data_type)?)
+        } else if index < puts && !is_binary {
             (&mut part.put, text)
         } else if index < parts_with_nulls {
             (&mut part.ops, format!(r#"{{"merge":{text}}}"#))
@@ -87,10 +94,28 @@ pub(super) fn split(
     (count > 0).then_some(parts)
 }
 
-/// Whether a part appends to a Mixed key, or merges into a Document.
+/// Whether a part appends to a Mixed key, merges into a Document, or is oversized.
 pub(super) fn needs_level_ten(part: &BatchItem, data_type: DataType) -> bool {
     (data_type == DataType::Mixed && part.patch.is_some())
         || (data_type == DataType::Document && part.ops.is_some())
+        || part
+            .ops
+            .as_ref()
+            .is_some_and(|ops| ops.get().ends_with(OVERSIZED))
+}
+
+fn as_oversized(part: &str, data_type: DataType) -> Option<String> {
+    let operations = match data_type {
+        DataType::Document => format!(r#"{{"merge":{part}{OVERSIZED}"#),
+        DataType::Map => format!("{}{OVERSIZED}", part.strip_suffix('}')?),
+        DataType::Register
+        | DataType::Counter
+        | DataType::Set
+        | DataType::Revisions
+        | DataType::Text
+        | DataType::Mixed => return None,
+    };
+    oversized::fits(&operations).then_some(operations)
 }
 
 /// JSON can take six bytes for each byte of a binary value.
@@ -309,8 +334,8 @@ mod tests {
     }
 
     #[test]
-    fn a_document_with_an_oversized_field_has_no_parts() {
-        let long = "x".repeat(VALUE_BYTES_MAX);
+    fn a_document_with_a_field_that_no_export_contains_has_no_parts() {
+        let long = "x".repeat(2 * VALUE_BYTES_MAX);
         let name = &long[..PATH_BYTES_MAX];
         for document in [json!({"a": 1, "b": long}), json!({"a": 1, name: 2})] {
             assert_eq!(parts(DataType::Document, &document, 1), None);

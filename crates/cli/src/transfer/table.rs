@@ -93,24 +93,26 @@ impl<R: BufRead> Table<R> {
         Ok(table)
     }
 
-    /// Reports the row that is read as the header, unless an option names its line or one of its columns.
+    /// Reports the row that is read as the header, unless it is certain. An option can match a record by chance, as `--key id` does `1,Boise,ID`.
     fn check_header(&mut self, first: &Row, below: &[Row], origin: &Origin) -> Result<(), Failure> {
         let (names, columns) = (first.words(), &origin.cells.columns);
         let has = |name: &str| key::find(&names, name).is_some();
-        if origin.cells.header_line.is_some()
-            || origin
-                .key
-                .iter()
-                .any(|key| has(key) || key.split(',').any(has))
-            || columns
-                .iter()
-                .any(|(name, column)| column.is_named && has(name))
-            || header::is_certain(&names, below)
-        {
+        if origin.cells.header_line.is_some() || header::is_certain(&names, below) {
             return Ok(());
         }
-        if !columns.keys().map(String::as_str).any(has) {
-            header::check_plausible(first, below).map_err(invalid_header)?;
+        let is_named = origin
+            .key
+            .iter()
+            .any(|key| has(key) || key.split(',').any(has))
+            || columns
+                .iter()
+                .any(|(name, column)| column.is_named && has(name));
+        match header::check_plausible(first, below) {
+            Ok(()) if is_named => return Ok(()),
+            Err(problem) if !is_named && !columns.keys().map(String::as_str).any(has) => {
+                return Err(invalid_header(problem));
+            }
+            Ok(()) | Err(_) => {}
         }
         self.warnings.add("header", "", || {
             format!("Line {} was read as the header row, and not imported: {:.200}. If it is a record, import again with --columns NAMES.", first.line, key::listed(&names))

@@ -1,11 +1,14 @@
 //! The lines of a collection of type Text: each has all of a text as one update, in `valueBase64`.
 
-use atoll_api::http::{BatchItem, KeyItem, Reason};
+use atoll_api::http::{BatchItem, KeyItem, REQUEST_BYTES_MAX, Reason, oversized};
 use atoll_client::{Client, Content, ReadOptions, WriteOptions};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
 
 use crate::failure::Failure;
+
+const PART_BYTES: usize = 8 << 20;
 
 /// `None` for a text that was deleted since it was listed.
 pub(super) async fn read(
@@ -33,23 +36,38 @@ pub(super) async fn write(client: &Client, line: &BatchItem) -> Result<(), Failu
     let update = STANDARD.decode(line.put_base64.as_deref().unwrap_or_default());
     let update =
         update.map_err(|error| Failure::new(format!("valueBase64 is not base64: {error}")))?;
-    let written = client
-        .update_text(
-            &line.collection,
-            &line.key,
-            update.into(),
-            &WriteOptions::default(),
-        )
-        .await;
-    let Err(error) = written else {
-        return Ok(());
-    };
-    // The size limit counts an update even if the text already contains it.
-    if error.reason() == Some(Reason::TooLarge) {
-        let stored = Box::pin(read(client, &line.collection, line.key.clone())).await;
-        if matches!(stored, Ok(Some(item)) if item.value_base64 == line.put_base64) {
-            return Ok(());
+    let (update, options) = (Bytes::from(update), WriteOptions::default());
+    if update.len() <= REQUEST_BYTES_MAX {
+        match client
+            .update_text(&line.collection, &line.key, update.clone(), &options)
+            .await
+        {
+            Ok(_) => return Ok(()),
+            // The ordinary limit counts an update even if the text already contains it.
+            Err(error) if error.reason() == Some(Reason::TooLarge) => {}
+            Err(error) => return Err(error.into()),
         }
     }
-    Err(error.into())
+    for part in parts(&update).map_err(Failure::new)? {
+        Box::pin(client.import_text_part(&line.collection, &line.key, part.into())).await?;
+    }
+    Ok(())
+}
+
+/// Why an import would reject an exported text.
+pub(super) fn exceeded_limit(item: &KeyItem) -> Option<String> {
+    let encoded = item
+        .value_base64
+        .as_deref()
+        .filter(|text| text.len() > PART_BYTES)?;
+    parts(&STANDARD.decode(encoded).ok()?).err()
+}
+
+fn parts(update: &[u8]) -> Result<Vec<Vec<u8>>, String> {
+    let parts = atoll_node::split_text(update, PART_BYTES)
+        .map_err(|error| format!("invalid Yjs update: {error}"))?;
+    if parts.iter().map(Vec::len).sum::<usize>() > oversized::TEXT_BYTES_MAX {
+        return Err("the text exceeds 48 MiB".to_owned());
+    }
+    Ok(parts)
 }

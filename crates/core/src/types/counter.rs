@@ -2,7 +2,7 @@
 
 use serde_json::Value as Json;
 
-use super::parse::{Fields, integer, operations, unknown};
+use super::parse::{Fields, check_oversized, integer, operations, take_oversized, unknown};
 use super::rules::Rules;
 use crate::collection::DataType;
 use crate::content::Value;
@@ -27,11 +27,12 @@ impl Rules for Counter {
     const HAS_SUMS: bool = true;
 
     fn parse(action: &Action) -> Result<CounterOps, Rejection> {
-        counter_ops(&operations(action, DataType::Counter)?.0)
+        counter_ops(operations(action, DataType::Counter)?.0)
     }
 
     fn change<S: ReadState>(keyed: &Keyed<'_, S>, ops: &CounterOps) -> Writes<S> {
-        count(keyed, &Path::root(), ops.reset, ops.increment)
+        check_oversized(ops.is_oversized, keyed.lens.level)?;
+        count(keyed, &Path::root(), ops)
     }
 
     fn delete<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
@@ -51,8 +52,8 @@ impl Rules for Counter {
 /// By how much an action changes a Counter that has this value. Only valid operations change anything.
 #[must_use]
 pub fn counter_change(action: &Action, value: i128) -> i128 {
-    Counter::parse(action).map_or(0, |CounterOps { reset, increment }| {
-        i128::from(increment) - if reset { value } else { 0 }
+    Counter::parse(action).map_or(0, |ops| {
+        i128::from(ops.increment) - if ops.reset { value } else { 0 }
     })
 }
 
@@ -61,11 +62,14 @@ pub fn counter_change(action: &Action, value: i128) -> i128 {
 pub(super) struct CounterOps {
     pub(super) reset: bool,
     pub(super) increment: i64,
+    /// Whether the sum may exceed 64 bits, as it can after concurrent increments.
+    pub(super) is_oversized: bool,
 }
 
-fn counter_ops(fields: &Fields) -> Result<CounterOps, Rejection> {
+fn counter_ops(mut fields: Fields) -> Result<CounterOps, Rejection> {
+    let is_oversized = take_oversized(&mut fields);
     let (mut reset, mut increment) = (false, 0);
-    for (name, argument) in fields {
+    for (name, argument) in &fields {
         match name.as_str() {
             "increment" => increment = integer(name, argument)?,
             "decrement" => {
@@ -89,16 +93,24 @@ fn counter_ops(fields: &Fields) -> Result<CounterOps, Rejection> {
             "specify increment or decrement, not both".into(),
         ));
     }
-    Ok(CounterOps { reset, increment })
+    Ok(CounterOps {
+        reset,
+        increment,
+        is_oversized,
+    })
 }
 
-/// Resets and adds to the counter at `path`, within the range of 64 bits.
+/// Resets and adds to the counter at `path`.
 pub(super) fn count<S: ReadState>(
     keyed: &Keyed<'_, S>,
     path: &Path,
-    reset: bool,
-    increment: i64,
+    ops: &CounterOps,
 ) -> Writes<S> {
+    let CounterOps {
+        reset,
+        increment,
+        is_oversized,
+    } = *ops;
     let mut writes = if reset { clear(keyed, path)? } else { vec![] };
     let before = if reset {
         0
@@ -106,7 +118,7 @@ pub(super) fn count<S: ReadState>(
         keyed.slot(path)?.counter.value()
     };
     let after = before + i128::from(increment);
-    if i64::try_from(after).is_err() {
+    if !is_oversized && i64::try_from(after).is_err() {
         let problem = format!("the counter would overflow 64 bits: {after}");
         return Err(Rejection::InvalidValue(problem).into());
     }

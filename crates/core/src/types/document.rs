@@ -20,7 +20,7 @@ use serde_json::{Value as Json, json};
 
 pub(crate) use self::lineage::{Parent, members};
 use super::fields::{self, Node, tree, write_fields, write_name};
-use super::parse::{Fields, mismatch, parse_object};
+use super::parse::{Fields, mismatch, parse_object, take_oversized};
 use super::rules::Rules;
 use crate::collection::DataType;
 use crate::content::{Content, Value};
@@ -65,13 +65,16 @@ impl Rules for Document {
             Action::Ops(text) => match serde_json::from_slice::<Json>(text) {
                 Ok(ops) if ops == json!({"restore": true}) => Ok(Change::Restore),
                 Ok(ops) if ops == json!({"purge": true}) => Ok(Change::Purge),
-                Ok(Json::Object(mut ops)) if ops.len() == 1 => match ops.remove("merge") {
-                    Some(Json::Object(fields)) => {
-                        extent::check_paths(path_bytes(&fields, 0), text)?;
-                        Ok(Change::Merge(fields))
+                Ok(Json::Object(mut ops)) => {
+                    take_oversized(&mut ops);
+                    match ops.remove("merge") {
+                        Some(Json::Object(fields)) if ops.is_empty() => {
+                            extent::check_paths(path_bytes(&fields, 0), text)?;
+                            Ok(Change::Merge(fields))
+                        }
+                        _ => Err(no_such_operation()),
                     }
-                    _ => Err(no_such_operation()),
-                },
+                }
                 _ => Err(no_such_operation()),
             },
             Action::Redis(_) | Action::Transfer(_) => Err(no_such_operation()),

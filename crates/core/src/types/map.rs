@@ -9,7 +9,10 @@ use std::collections::BTreeMap;
 use serde_json::Value as Json;
 
 use super::fields::{self, Node, tree, write_fields, write_name};
-use super::parse::{Fields, elements, integer, json_content, operations, too_many, unknown};
+use super::parse::{
+    Fields, check_oversized, elements, integer, json_content, operations, take_oversized, too_many,
+    unknown,
+};
 use super::rules::Rules;
 use super::{counter, element, set};
 use crate::collection::DataType;
@@ -45,6 +48,7 @@ impl Rules for Map {
     }
 
     fn change<S: ReadState>(keyed: &Keyed<'_, S>, ops: &MapOps) -> Writes<S> {
+        check_oversized(ops.is_oversized, keyed.lens.level)?;
         change(keyed, ops)
     }
 
@@ -87,6 +91,8 @@ pub(super) struct MapOps {
     pub(super) add: Vec<(String, Vec<Json>)>,
     /// Set fields to remove elements from.
     pub(super) remove_from: Vec<(String, Vec<Json>)>,
+    /// Whether sums may exceed 64 bits.
+    pub(super) is_oversized: bool,
 }
 
 /// What a field holds.
@@ -150,7 +156,12 @@ fn change<S: ReadState>(keyed: &Keyed<'_, S>, ops: &MapOps) -> Writes<S> {
         // After a removal in the same write the field counts from nothing again.
         let path = place(field, FieldKind::Counter);
         if stays(field) {
-            writes.extend(counter::count(keyed, &path, false, *delta)?);
+            let addition = counter::CounterOps {
+                reset: false,
+                increment: *delta,
+                is_oversized: ops.is_oversized,
+            };
+            writes.extend(counter::count(keyed, &path, &addition)?);
         } else {
             writes.push(SlotWrite::Add {
                 path,
@@ -255,8 +266,11 @@ fn expect<S: ReadState>(
     Ok(())
 }
 
-fn map_ops(fields: Fields) -> Result<MapOps, Rejection> {
-    let mut ops = MapOps::default();
+fn map_ops(mut fields: Fields) -> Result<MapOps, Rejection> {
+    let mut ops = MapOps {
+        is_oversized: take_oversized(&mut fields),
+        ..MapOps::default()
+    };
     for (name, argument) in fields {
         match (name.as_str(), argument) {
             ("put", Json::Object(puts)) => ops.put = puts.into_iter().collect(),
@@ -294,6 +308,7 @@ fn map_ops(fields: Fields) -> Result<MapOps, Rejection> {
         increment,
         add,
         remove_from,
+        is_oversized: _,
     } = &ops;
     if remove.len() + put.len() + increment.len() + add.len() + remove_from.len() > PARTS_MAX {
         return Err(too_many());

@@ -5,7 +5,8 @@ use serde_json::Value as Json;
 use crate::collection::DataType;
 use crate::content::{Content, Value};
 use crate::intent::{Action, PARTS_MAX};
-use crate::rejection::Rejection;
+use crate::level::Level;
+use crate::rejection::{Refusal, Rejection};
 
 /// A JSON object.
 pub(super) type Fields = serde_json::Map<String, Json>;
@@ -23,6 +24,23 @@ pub(super) fn operations(
         return Err(Rejection::InvalidValue("no operation given".into()));
     }
     Ok((fields, text))
+}
+
+/// Removes the flag with which an import recreates a value beyond the limits of ordinary writes. Alone, it is an unknown operation.
+pub(super) fn take_oversized(operations: &mut Fields) -> bool {
+    let is_set = operations.len() > 1 && operations.get("oversized") == Some(&Json::Bool(true));
+    if is_set {
+        operations.remove("oversized");
+    }
+    is_set
+}
+
+pub(super) fn check_oversized(is_oversized: bool, level: Level) -> Result<(), Rejection> {
+    if is_oversized && level < Level::OVERSIZED_WRITES {
+        let problem = "an oversized value requires feature level 10";
+        return Err(Refusal::RegionTooOld.because(problem.into()));
+    }
+    Ok(())
 }
 
 /// Refuses an action that the type does not have.

@@ -20,7 +20,11 @@ fn map(ops: &str) -> MapOps {
 
 #[test]
 fn counter_and_set_operations_are_read() {
-    let counter = |reset, increment| CounterOps { reset, increment };
+    let counter = |reset, increment| CounterOps {
+        reset,
+        increment,
+        is_oversized: false,
+    };
     let table = [
         (r#"{"increment": 3}"#, counter(false, 3)),
         (r#"{"increment": -3}"#, counter(false, -3)),
@@ -67,6 +71,7 @@ fn map_operations_are_read_by_field() {
             increment: vec![("n".into(), -2)],
             add: vec![("tags".into(), vec![json!(1)])],
             remove_from: vec![("old".into(), vec![json!("y")])],
+            is_oversized: false,
         }
     );
     assert_eq!(map(r#"{"remove": ["a", "b"]}"#).remove, ["a", "b"]);
@@ -81,6 +86,7 @@ fn operations_that_make_no_sense_are_refused_by_name() {
         (Counter, "{\"increment\": 1", "not JSON"),
         (Counter, "[1]", "object"),
         (Counter, "{}", "no operation"),
+        (Counter, r#"{"oversized": true}"#, "no operation"),
         (Counter, r#"{"increment": 1.5}"#, "64-bit integer"),
         (Counter, r#"{"increment": "1"}"#, "64-bit integer"),
         (

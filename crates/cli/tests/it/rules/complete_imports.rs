@@ -115,25 +115,93 @@ async fn a_merge_stores_null_except_in_a_required_field() {
 }
 
 #[tokio::test]
-async fn a_text_above_half_the_size_limit_can_be_imported_again() {
+async fn counters_beyond_64_bits_survive_export_and_import() {
+    let store = Store::start(&manifest(&[
+        ("sums", "type: Counter"),
+        ("sums-copy", "type: Counter"),
+        ("maps", "type: Map"),
+        ("maps-copy", "type: Map"),
+    ]))
+    .await;
+    let script = r#"
+        cut us
+        eu POST sums/keys/k/ops {"increment": 9223372036854775807}
+        us POST sums/keys/k/ops {"increment": 9223372036854775806}
+        eu POST maps/keys/k/ops {"increment": {"n": -9223372036854775808, "small": 1}}
+        us POST maps/keys/k/ops {"increment": {"n": -9223372036854775807}}
+        heal
+    "#;
+    store.play(script).await;
+    assert!(round_trip(&store, "sums").contains(":18446744073709551613"));
+    assert!(round_trip(&store, "maps").contains(":-18446744073709551615"));
+    let script = r#"
+        settle
+        ap POST sums-copy/keys/k/ops {"increment": 1} => 400 overflow
+    "#;
+    store.play(script).await;
+}
+
+#[tokio::test]
+async fn a_field_that_is_stored_larger_than_one_write_survives_export_and_import() {
+    let store = Store::start(&manifest(&[
+        ("notes", "type: Document"),
+        ("notes-copy", "type: Document"),
+        ("maps", "type: Map"),
+        ("maps-copy", "type: Map"),
+    ]))
+    .await;
+    let fields = format!(r#"{{"a":[{}1]}}"#, "1e15,".repeat(60_000));
+    store.ok(&format!("eu PUT notes/keys/k {fields}")).await;
+    store
+        .ok(&format!(r#"eu POST maps/keys/k/ops {{"put":{fields}}}"#))
+        .await;
+    store.play("settle").await;
+    for collection in ["notes", "maps"] {
+        assert!(round_trip(&store, collection).len() > 1 << 20);
+    }
+    for ops in [
+        json!({"merge": {"a": "x".repeat(1 << 20)}}),
+        json!({"merge": {"a": "x".repeat(2 << 20)}, "oversized": true}),
+    ] {
+        let batch = json!({"operations": [{"collection": "notes", "key": "k", "ops": ops}]});
+        let rejected = store.ask(&format!("eu POST /v1/batch {batch}")).await;
+        assert_eq!(rejected.body["reason"], "TooLarge");
+    }
+}
+
+#[tokio::test]
+async fn a_text_above_the_size_limit_survives_export_and_import() {
     use base64::Engine as _;
 
-    let store = Store::start(&manifest(&[("texts", "type: Text")])).await;
-    // One client inserts a string of 9 MiB into the root `t`, and deletes nothing.
-    let mut update = vec![1, 1, 7, 0, 4, 1, 1, b't', 0x80, 0x80, 0xC0, 4];
-    update.resize(update.len() + (9 << 20), b'x');
-    update.push(0);
-    let update = base64::engine::general_purpose::STANDARD.encode(update);
+    let store = Store::start(&manifest(&[
+        ("texts", "type: Text"),
+        ("texts-copy", "type: Text"),
+    ]))
+    .await;
     let path = store.dev.directory.path().join("texts.ndjson");
-    fs::write(
-        &path,
-        json!({"key": "k", "valueBase64": update}).to_string(),
-    )
-    .unwrap();
-    for _ in 0..2 {
-        let told = store.atoll(&format!("import texts {}", path.display()));
-        assert_eq!(told, "1 key written\n");
+    for client in [7_u8, 7, 8] {
+        // The client inserts a binary value of 9 MiB into the root `t`, and deletes nothing.
+        let mut update = vec![1, 1, client, 0, 3, 1, 1, b't', 0x80, 0x80, 0xC0, 4];
+        update.resize(update.len() + (9 << 20), b'x');
+        update.push(0);
+        let update = base64::engine::general_purpose::STANDARD.encode(update);
+        fs::write(&path, format!(r#"{{"key":"k","valueBase64":"{update}"}}"#)).unwrap();
+        store.atoll(&format!("import texts {}", path.display()));
     }
+    assert!(round_trip(&store, "texts").len() > 24 << 20);
+}
+
+/// Imports a collection's export twice into `COLLECTION-copy`, checks that the copy is equal, and returns the export.
+fn round_trip(store: &Store, collection: &str) -> String {
+    let exported = store.atoll(&format!("export {collection}"));
+    let path = store.dev.directory.path().join("exported.ndjson");
+    fs::write(&path, &exported).unwrap();
+    for _ in 0..2 {
+        store.atoll(&format!("import {collection}-copy {}", path.display()));
+    }
+    let copied = store.atoll(&format!("export {collection}-copy"));
+    assert!(copied == exported, "{collection} differs");
+    exported
 }
 
 #[tokio::test]
