@@ -12,7 +12,7 @@ use crate::report::{Goal, Report, spread};
 use crate::systems::System as _;
 use crate::systems::atoll::{Atoll, REGIONS, Shape};
 use crate::systems::atoll_requests::path;
-use crate::usage::{forget_peak, peak_megabytes};
+use crate::usage::{forget_peak, peak_megabytes, until_idle};
 use crate::wait;
 
 pub(super) const FIGURES: [&str; 4] = ["put", "find", "filter", "merge"];
@@ -24,6 +24,8 @@ const GET: &str = "GET, p50, µs";
 const FIND: &str = "lookup with value, p50, µs";
 const FILTER_SMALL: &str = "indexed filter, 10,000 Documents, p50, µs";
 const FILTER_LARGE: &str = "indexed filter, 1,000,000 Documents, p50, µs";
+const REPEATED_SMALL: &str = "repeated indexed filter, 10,000 Documents, p50, µs";
+const REPEATED_LARGE: &str = "repeated indexed filter, 1,000,000 Documents, p50, µs";
 /// Collections take turns so often, so that flushes and other work on the machine hit all alike.
 const SLICES: u32 = 20;
 const CONTESTED: u64 = 1000;
@@ -49,9 +51,14 @@ pub(super) async fn atoll(program: &Program, options: &Options, report: &mut Rep
         lookups(&fresh(1).await?, options, report).await?;
     }
     if options.wants("filter") {
-        for (figure, documents) in [(FILTER_SMALL, 10_000), (FILTER_LARGE, 1_000_000)] {
-            let latency_us = filters(&fresh(1).await?, documents).await?;
-            report.add(figure, latency_us);
+        for (figures, documents) in [
+            ([FILTER_SMALL, REPEATED_SMALL], 10_000),
+            ([FILTER_LARGE, REPEATED_LARGE], 1_000_000),
+        ] {
+            let latencies_us = filters(&fresh(1).await?, documents).await?;
+            for (figure, latency_us) in figures.into_iter().zip(latencies_us) {
+                report.add(figure, latency_us);
+            }
         }
     }
     if options.wants("merge") {
@@ -75,6 +82,12 @@ pub(super) fn compare(name: &str, report: &mut Report) {
             "indexed filter, 1,000,000 / 10,000",
             FILTER_LARGE,
             FILTER_SMALL,
+            Goal::AtMost(2.0),
+        ),
+        (
+            "repeated indexed filter, 1,000,000 / 10,000",
+            REPEATED_LARGE,
+            REPEATED_SMALL,
             Goal::AtMost(2.0),
         ),
     ] {
@@ -200,8 +213,8 @@ async fn lookups(store: &Atoll, options: &Options, report: &mut Report) -> Resul
     Ok(())
 }
 
-/// The median latency in µs of a filter for 20 Documents that are spread over the collection. No query is repeated.
-async fn filters(store: &Atoll, documents: u64) -> Result<f64> {
+/// The median latencies in µs of a filter for 20 Documents that are spread over the collection, and of its repetition from the cache.
+async fn filters(store: &Atoll, documents: u64) -> Result<[f64; 2]> {
     const RESULTS: u64 = 20;
     const QUERIES: u64 = 500;
     let (mut load, groups) = (Load::on(store).await?, documents / RESULTS);
@@ -210,17 +223,17 @@ async fn filters(store: &Atoll, documents: u64) -> Result<f64> {
         let items = Value::from_iter((batch * BATCH_ITEMS..(batch + 1) * BATCH_ITEMS).map(item));
         to.call(Method::POST, "/v1/batch", json!({"operations": items}).to_string()).await
     }).await?;
-    let cost = load.run(1, Length::Requests(QUERIES), async |from, n| {
-        let email = key(n * (groups / QUERIES));
+    // Reading a Document seeks in every file that awaits compaction.
+    until_idle(store.servers()).await;
+    let cost = load.run(1, Length::Requests(2 * QUERIES), async |from, n| {
+        let email = key(n / 2 * (groups / QUERIES));
         let query = format!("/v1/collections/field/keys?values=true&filter=%7B%22email%22:%22{email}%22,%22active%22:true%7D");
         let page: Value = serde_json::from_slice(&from.get(&query).await?)?;
         let found = page["items"].as_array().map_or(0, Vec::len) as u64;
         ensure!(found == RESULTS && page["scanned"] == RESULTS, "unexpected page: {page}");
         Ok(())
     }).await?;
-    let mut latencies_ms = cost.latencies_ms;
-    latencies_ms.sort_by(f64::total_cmp);
-    Ok(1000.0 * latencies_ms[latencies_ms.len() / 2])
+    Ok(by_turns(&cost.latencies_ms))
 }
 
 async fn merges(store: &Atoll, report: &mut Report) -> Result<()> {
