@@ -154,6 +154,22 @@ class Native(unittest.TestCase):
             asyncio.run(run())
         self.assertEqual(len(handlers), all_waiting.parties)
 
+    def test_a_read_overtakes_a_burst_of_writes(self) -> None:
+        async def send(request: httpx.Request) -> httpx.Response:
+            response = self.respond(request)
+            return await asyncio.Future() if request.method == "PUT" else response
+
+        async def run() -> None:
+            async with AsyncClient(REGIONS) as atoll:
+                writes = [asyncio.create_task(atoll.put("c", "k", 1)) for _ in range(50)]
+                await asyncio.create_task(atoll.get("c", "k"))
+                for write in writes:
+                    write.cancel()
+
+        with mock.patch("httpx.AsyncHTTPTransport.handle_async_request", side_effect=send):
+            asyncio.run(run())
+        self.assertEqual(self.sent[0].url.path, "/v1/read")
+
     def test_the_async_client_awaits_callbacks(self) -> None:
         async def callback(*_: object) -> str:
             await asyncio.sleep(0)

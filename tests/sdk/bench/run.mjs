@@ -15,10 +15,12 @@ const WRITES = 200;
 const ARRIVAL_SECONDS = 2;
 const READ_INTERVAL_MS = 20;
 const SERVERS = { python: [PYTHON, here("bench/server.py")], typescript: [process.execPath, here("bench/server.mjs")] };
-const agent = new Agent({ keepAlive: true });
+/** Readers keep their own connections. Otherwise the writes take them, and reads wait in the web server's accept queue. */
+const agents = { GET: new Agent({ keepAlive: true, scheduling: "fifo" }), PUT: new Agent({ keepAlive: true }) };
+const READ_CONNECTIONS = 16;
 
 /** @type {(method: string, url: string) => Promise<string>} */
-const send = (method, url) => new Promise((resolve, reject) => request(url, { method, agent }, resolve).on("error", reject).end()).then(text);
+const send = (method, url) => new Promise((resolve, reject) => request(url, { method, agent: agents[method] }, resolve).on("error", reject).end()).then(text);
 
 /**
  * Starts reads at a fixed rate, so that a stall counts for every read that it delays. Returns milliseconds.
@@ -42,6 +44,7 @@ for (const [name, [program, script]] of Object.entries(SERVERS)) {
   store.run(name, [script, port, store.servers.ap], program);
   await until("the web server can write", async () => (await send("PUT", `${server}/first`)) === "ok");
   await cut(store, "ap", "pause");
+  await Promise.all(Array.from({ length: READ_CONNECTIONS }, () => send("GET", `${server}/visits`)));
   await measureReads(server, SECONDS / 3);
   const idle = await measureReads(server, SECONDS);
 
@@ -52,7 +55,7 @@ for (const [name, [program, script]] of Object.entries(SERVERS)) {
   }));
   const arriving = await measureReads(server, ARRIVAL_SECONDS);
   const loaded = await measureReads(server, SECONDS - ARRIVAL_SECONDS);
-  assert.ok(Object.values(agent.sockets).flat().length >= WRITES, "the writes are no longer waiting");
+  assert.ok(Object.values(agents.PUT.sockets).flat().length >= WRITES, "the writes are no longer waiting");
   store.stop();
   await writers;
   assert.deepEqual(outcomes.filter((reason) => !["HomeAway", "OutcomeUnknown"].includes(reason)), []);

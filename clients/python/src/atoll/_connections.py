@@ -4,13 +4,20 @@ httpx scans its whole pool for each request, assigns one idle connection to all 
 while many are busy. Each request therefore borrows an httpx client for itself.
 """
 
+import asyncio
 import ssl
+import time
 from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager
+from urllib.request import getproxies
 
 import httpx
 
+from ._call import Call
+
 IDLE_MAX = 256
+# After this time, httpx replaces an idle connection.
+KEEPALIVE_SECONDS = 5
 
 
 class Connections:
@@ -19,21 +26,29 @@ class Connections:
         self._verify = trust if http else httpx.create_ssl_context(verify=trust)
         self._shared = http or httpx.AsyncClient(verify=self._verify, limits=limits)
         self._owned = set() if http else {self._shared}
-        self._idle: list[httpx.AsyncClient] = []
+        self._idle: list[tuple[httpx.AsyncClient, float]] = []
+        self._opening = asyncio.Lock()
+        # Otherwise each new httpx client would search the environment again.
+        self._has_proxies = bool(getproxies())
 
     @asynccontextmanager
-    async def borrow(self, *, streams: bool) -> AsyncGenerator[httpx.AsyncClient, None]:
+    async def borrow(self, call: Call) -> AsyncGenerator[httpx.AsyncClient, None]:
         """A stream outlives this context, so streams share one client."""
-        if streams or not self._owned:
+        has_connection = bool(self._idle) and self._idle[-1][1] > time.monotonic()
+        if call.may_wait and self._owned and not has_connection:
+            # A burst of writes opens its connections one after another, and the event loop serves reads in between.
+            async with self._opening:
+                await asyncio.sleep(0)
+        if call.streams or not self._owned:
             yield self._shared
             return
-        http = self._idle.pop() if self._idle else httpx.AsyncClient(verify=self._verify, cookies=self._shared.cookies.jar)
+        http = self._idle.pop()[0] if self._idle else httpx.AsyncClient(verify=self._verify, cookies=self._shared.cookies.jar, trust_env=self._has_proxies)
         self._owned.add(http)
         try:
             yield http
         finally:
             if len(self._idle) < IDLE_MAX:
-                self._idle.append(http)
+                self._idle.append((http, time.monotonic() + KEEPALIVE_SECONDS))
             else:
                 self._owned.discard(http)
                 await http.aclose()

@@ -39,7 +39,7 @@ class BlockingIo:
 
     async def send(self, call: Call, address: str, headers: dict[str, str], timeout: httpx.Timeout, limits: Limits) -> httpx.Response:
         http = self._waits if call.may_wait else self._reads
-        request = http.build_request(call.method, address + call.path, params=call.query, headers=headers, content=call.body, timeout=timeout)
+        request = http.build_request(call.method, address + call.path, params=call.query or None, headers=headers, content=call.body, timeout=timeout)
 
         def exchange() -> httpx.Response:
             response = http.send(request, stream=call.streams)
@@ -92,8 +92,8 @@ class AsyncIo:
             raise TypeError("AsyncClient does not accept cancel: cancel the task instead")
 
         async def exchange() -> httpx.Response:
-            async with self._connections.borrow(streams=call.streams) as http:
-                request = http.build_request(call.method, address + call.path, params=call.query, headers=headers, content=call.body, timeout=timeout)
+            async with self._connections.borrow(call) as http:
+                request = http.build_request(call.method, address + call.path, params=call.query or None, headers=headers, content=call.body, timeout=timeout)
                 request.stream = Upload(request.content)
                 response = await http.send(request, stream=call.streams)
             if not response.is_success:
