@@ -108,6 +108,11 @@ impl EntryWrite<'_> {
         if let Some(discarded) = &self.operation.merging.discarded {
             conflicts += discarded.record(state, self.entry, self.operation.slot(&Path::root()))?;
         }
+        if self.operation.merging.clears_expired.is_some() {
+            let root = self.operation.slot(&Path::root());
+            let slot = state.slot(&root)?;
+            self.put_with_trace(state, &root, slot);
+        }
         if self.operation.writes.len() >= BULK_INSERTS_MIN {
             return Ok(conflicts + self.apply_many(state, index)?);
         }
@@ -308,6 +313,19 @@ impl EntryWrite<'_> {
         self.clear_below(state, at)?;
         let mut slot = state.slot(at)?;
         self.supersede(state, at, &mut slot);
+        self.put_with_trace(state, at, slot);
+        if !at.path.is_root() {
+            let root = self.operation.slot(&Path::root());
+            let mut slot = state.slot(&root)?;
+            slot.swept.merge(tombstones);
+            state.put_slot(&root, slot);
+        }
+        Ok(())
+    }
+
+    /// Stores a slot with a record of this removal in its history. A late renewal finds the ended lifetime there.
+    fn put_with_trace<S: WriteState>(&self, state: &mut S, at: &SlotName, mut slot: Slot) {
+        let created = self.operation.merging.clears_expired;
         let trace = Superseded {
             dot: self.entry.version_dot(),
             time: self.entry.time,
@@ -316,6 +334,8 @@ impl EntryWrite<'_> {
             conflict: ConflictMark::default(),
             provenance: Provenance {
                 level: self.entry.level,
+                written: created.and(self.entry.written),
+                life: created.map(|last| Box::new(Life::ended(last))),
                 ..Provenance::default()
             },
             digest: None,
@@ -324,13 +344,6 @@ impl EntryWrite<'_> {
         slot.note_history(&trace);
         state.put_history(at, &trace);
         state.put_slot(at, slot);
-        if !at.path.is_root() {
-            let root = self.operation.slot(&Path::root());
-            let mut slot = state.slot(&root)?;
-            slot.swept.merge(tombstones);
-            state.put_slot(&root, slot);
-        }
-        Ok(())
     }
 
     fn mark<S: WriteState>(

@@ -66,7 +66,7 @@ impl SlotName {
 pub struct LedgerRow {
     /// The slot.
     pub at: SlotName,
-    /// The smaller version by (time, replica id).
+    /// The smaller version by (time, replica id), or the data of an [expiry](LedgerRow::is_expiry).
     pub first: Partner,
     /// The greater one.
     pub second: Partner,
@@ -235,7 +235,7 @@ pub trait WriteState: ReadState {
     /// Stores a superseded version.
     fn put_history(&mut self, at: &SlotName, version: &Superseded);
 
-    /// Stores a ledger row; `fresh` says that it was not there before.
+    /// Stores a ledger row; `fresh` says that it was not there before, or lacked its value.
     fn put_ledger_row(&mut self, id: ConflictId, row: &LedgerRow, fresh: bool);
 
     /// Removes a ledger row whose versions both found a smaller partner.

@@ -9,7 +9,7 @@ use crate::provenance::Precedence;
 use crate::slot::Partner;
 use crate::state::{LedgerRow, ReadState, SlotName, WriteState};
 use crate::view::{Answer, Lens};
-use crate::{Dot, Entry, Path, Slot, Value, Version, types};
+use crate::{Dot, Entry, Path, Quote, Slot, Value, Version, types};
 
 /// A row's value has only the slots that fit into this size.
 const VALUE_BYTES_MAX: usize = 2 << 20;
@@ -23,6 +23,8 @@ pub struct Discarded {
     pub version: Partner,
     /// The data as a reader would get it, unless it is too large.
     pub value: Option<Value>,
+    /// The entry that removed the data, unless the row names the entry that carries it.
+    pub removal: Option<Partner>,
 }
 
 impl Discarded {
@@ -76,22 +78,23 @@ impl Discarded {
         })
     }
 
-    /// Adds the row for the removal in `entry`, and returns the number of new rows.
+    /// Adds the row that `entry` carries, or the value that the row lacked. Returns the number of new rows.
     pub(crate) fn record<S: WriteState>(
         &self,
         state: &mut S,
         entry: &Entry,
         root: SlotName,
     ) -> Result<usize, S::Error> {
-        let (time, dot) = (entry.time, entry.version_dot());
-        let id = conflict_id(&root, self.version.dot, dot);
-        if state.ledger_row(id)?.is_some() {
+        let second = self.removal.unwrap_or_else(|| entry.as_partner());
+        let id = conflict_id(&root, self.version.dot, second.dot);
+        let is_new = state.ledger_row(id)?.is_none();
+        if !is_new && self.value.is_none() {
             return Ok(0);
         }
         let row = LedgerRow {
             at: root,
             first: self.version,
-            second: Partner { time, dot },
+            second,
             classes: (Class::Value, Class::Swept),
             precedence: (Precedence::default(), Precedence::default()),
             creates: false,
@@ -99,7 +102,7 @@ impl Discarded {
             named_by_second: true,
         };
         state.put_ledger_row(id, &row, true);
-        Ok(1)
+        Ok(usize::from(is_new))
     }
 
     /// `select` leaves only the discarded data in a copy of each slot.
@@ -132,7 +135,33 @@ impl Discarded {
             Answer::One(value) => Some(value),
             Answer::Several(all) => all.into_iter().find_map(|sibling| sibling.value),
         };
-        Ok(last.map(|version| Discarded { version, value }))
+        Ok(last.map(|version| Discarded {
+            version,
+            value,
+            removal: None,
+        }))
+    }
+}
+
+impl Entry {
+    /// The values of the rows for its [`Discarded`] data.
+    pub fn discarded_values(&self) -> impl Iterator<Item = Quote> {
+        self.operations.iter().filter_map(move |operation| {
+            let data = operation.merging.discarded.as_ref()?;
+            let removal = data.removal.unwrap_or_else(|| self.as_partner());
+            let root = operation.slot(&Path::root());
+            Some(Quote {
+                conflict: conflict_id(&root, data.version.dot, removal.dot),
+                value: data.value.clone()?,
+            })
+        })
+    }
+
+    pub(super) fn as_partner(&self) -> Partner {
+        Partner {
+            time: self.time,
+            dot: self.version_dot(),
+        }
     }
 }
 

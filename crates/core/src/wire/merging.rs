@@ -38,6 +38,10 @@ pub(super) mod pb {
         pub(super) time: u64,
         #[prost(message, optional, tag = "3")]
         pub(super) value: Option<crate::wire::pb::Value>,
+        #[prost(message, optional, tag = "4")]
+        pub(super) removal: Option<crate::wire::pb::Dot>,
+        #[prost(fixed64, tag = "5")]
+        pub(super) removal_time: u64,
     }
 
     /// One lifetime of a key.
@@ -93,11 +97,19 @@ impl From<pb::Merging> for Merging {
 }
 
 impl From<Discarded> for pb::Discarded {
-    fn from(Discarded { version, value }: Discarded) -> Self {
+    fn from(
+        Discarded {
+            version,
+            value,
+            removal,
+        }: Discarded,
+    ) -> Self {
         pb::Discarded {
             dot: version.dot.into(),
             time: version.time.0,
             value: value.as_ref().map(Into::into),
+            removal: removal.map(|entry| entry.dot.into()),
+            removal_time: removal.map_or(0, |entry| entry.time.0),
         }
     }
 }
@@ -109,6 +121,10 @@ impl From<pb::Discarded> for Discarded {
                 time: Timestamp(message.time),
                 dot: Dot::from(&message.dot),
             },
+            removal: message.removal.map(|dot| Partner {
+                time: Timestamp(message.removal_time),
+                dot: Dot::from(&dot),
+            }),
             value: message.value.map(Into::into),
         }
     }

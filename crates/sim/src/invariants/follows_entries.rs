@@ -129,12 +129,13 @@ fn standing(key: &KeyBook, path: &Path, slot: &SlotBook) -> Vec<Dot> {
 
 fn expiry_rows(entry: &Entry) -> Vec<LedgerRow> {
     let rows = entry.operations.iter().filter_map(|operation| {
+        let data = operation.merging.discarded.as_ref()?;
         Some(LedgerRow {
-            first: operation.merging.discarded.as_ref()?.version,
-            second: Partner {
+            first: data.version,
+            second: data.removal.unwrap_or(Partner {
                 time: entry.time,
                 dot: entry.dot,
-            },
+            }),
             at: operation.slot(&Path::root()),
             classes: (Class::Value, Class::Swept),
             precedence: Default::default(),

@@ -410,7 +410,8 @@ impl Work<'_> {
         if self.drafts_as.is_none() {
             self.tx.note_resolved(&entry)?;
         }
-        let quotes = entry.quotes.clone();
+        let mut quotes = entry.quotes.clone();
+        quotes.extend(entry.discarded_values());
         self.add(entry, sender, frame);
         self.tx.keep_values(quotes)
     }

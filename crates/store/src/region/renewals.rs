@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use atoll_core::intent::Intent;
 use atoll_core::lifetime::{Discarded, Outlived};
 use atoll_core::state::{ReadState as _, SlotName};
-use atoll_core::{Dot, Entry, Level, Path, Timestamp, returning, sweep};
+use atoll_core::{Dot, Entry, Level, Path, Timestamp, returning};
 
 use super::Work;
 use crate::error::StoreError;
@@ -62,19 +62,23 @@ impl Work<'_> {
         Ok(discarded.map(|data| Box::new(fit(data, room_bytes))))
     }
 
-    /// The data that this region has renewed, and that another region's entry is about to remove as expired.
+    /// The keys that another region's entry is about to remove despite a renewal, or to renew after their removal.
     pub(super) fn lost_renewals(&self, entry: &Entry) -> Result<LostRenewals, StoreError> {
         let (mut lost, mut room_bytes) = (LostRenewals::new(), DISCARDED_BYTES_MAX);
-        let is_own = |dot: Dot| {
-            sweep::responsible(dot.replica, &self.catalog.regions) == Some(self.me())
-                || dot.replica == self.me()
-        };
-        for removal in &entry.operations {
-            if removal.merging.clears_expired.is_some()
-                && let Some(lens) = self.catalog.lens(&removal.collection)
-                && let Some(data) = Discarded::renewed(&self.tx, &lens, entry, removal, is_own)?
+        if self.catalog.level < Level::LIFETIMES {
+            return Ok(lost);
+        }
+        for operation in &entry.operations {
+            let found = if operation.merging.clears_expired.is_some()
+                && let Some(lens) = self.catalog.lens(&operation.collection)
             {
-                lost.insert(removal.slot(&Path::root()), fit(data, &mut room_bytes));
+                Discarded::renewed(&self.tx, &lens, entry, operation, self.me())?
+            } else {
+                Discarded::renewed_late(&self.tx, entry, operation)?
+            };
+            if let Some(data) = found {
+                lost.entry(operation.slot(&Path::root()))
+                    .or_insert_with(|| fit(data, &mut room_bytes));
             }
         }
         Ok(lost)
@@ -143,8 +147,8 @@ impl Work<'_> {
 }
 
 /// Omits the value if the entry has no room for it.
-fn fit(Discarded { version, value }: Discarded, room_bytes: &mut usize) -> Discarded {
-    let value = value.filter(|value| value.data.len() <= *room_bytes);
+fn fit(data: Discarded, room_bytes: &mut usize) -> Discarded {
+    let value = data.value.filter(|value| value.data.len() <= *room_bytes);
     *room_bytes -= value.as_ref().map_or(0, |value| value.data.len());
-    Discarded { version, value }
+    Discarded { value, ..data }
 }

@@ -74,8 +74,7 @@ impl Transaction<'_> {
             return Ok(0);
         };
         let first = match first {
-            None if row.is_expiry() => self.discarded_value(&row.at, row.second.dot)?,
-            None => self.value_of(&row.at, row.first.dot, row.classes.0)?,
+            None if !row.is_expiry() => self.value_of(&row.at, row.first.dot, row.classes.0)?,
             quoted => quoted,
         };
         let record = ledger_values::encode(&[
@@ -116,15 +115,6 @@ impl Transaction<'_> {
             self.values.records.insert(id, record);
         }
         Ok(())
-    }
-
-    fn discarded_value(&self, root: &SlotName, removal: Dot) -> Result<Option<Value>, StoreError> {
-        let mut entries = self.entries.borrow_mut();
-        Ok(entries.get(&self.base, removal)?.and_then(|cached| {
-            cached
-                .operations_on(root)
-                .find_map(|operation| operation.merging.discarded.as_ref()?.value.clone())
-        }))
     }
 
     fn value_of(&self, at: &SlotName, dot: Dot, class: Class) -> Result<Option<Value>, StoreError> {

@@ -574,3 +574,23 @@ fn the_renewal_of_an_evicted_region_gets_a_row_if_its_items_are_gone() {
         }
     }
 }
+
+#[test]
+fn a_lost_renewal_gets_its_row_without_the_renewing_or_the_removing_region() {
+    for (key, write, _) in TYPES {
+        for order in [[1_usize, 2], [2, 1]] {
+            let mut pair = Pair::among(3, None);
+            pair.run(0, 10, &write.replace('#', "1"));
+            pair.run(0, 10, &format!("pexpire {key} 90"));
+            pair.0.settle();
+            pair.run(1, 90, &format!("pexpire {key} 900"));
+            pair.run(2, 200, &write.replace('#', "4"));
+            for from in order {
+                pair.0.deliver(from, 0, usize::MAX);
+            }
+            assert_eq!(rows(&pair.0), ["k update-delete"], "{write}");
+            // The renewing region adds the value to the same row.
+            assert_eq!(discarded(&mut pair).len(), 1, "{write}");
+        }
+    }
+}
