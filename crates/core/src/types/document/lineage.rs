@@ -142,7 +142,7 @@ pub(super) fn after<S: ReadState>(
         let is_cleared = *clear && !keyed.narrowed;
         lineage
             .expired
-            .retain(|root| !is_cleared && !root.belongs_to(births));
+            .retain(|root| !is_cleared && !root.is_adopted_by(births));
     }
     Ok(lineage)
 }
