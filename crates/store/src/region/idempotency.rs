@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
+use std::sync::Arc;
 
 use atoll_core::idempotency::{Application, Derived, request_hash};
 use atoll_core::intent::{Action, Intent, Parsed, Rejection};
@@ -130,7 +131,9 @@ impl Work<'_> {
             let names = slots
                 .iter()
                 .flat_map(|(root, paths)| paths.iter().map(move |path| root.at(path.clone())));
+            self.tx.catalog = Some(Arc::clone(&self.catalog));
             let operations = retries::retractions(&self.tx, names, only)?;
+            self.tx.catalog = None;
             if operations.is_empty() {
                 break;
             }
