@@ -181,7 +181,9 @@ impl Work<'_> {
     }
 
     fn may_agree(&self) -> bool {
-        self.catalog.level >= Level::MAJORITY && self.may_speak().is_ok()
+        self.catalog.level >= Level::MAJORITY
+            && self.may_speak().is_ok()
+            && !self.awaits_announcement()
     }
 
     fn state(&mut self, now: Timestamp, statement: Statement) -> Result<Dot, StoreError> {

@@ -114,11 +114,9 @@ impl Work<'_> {
         }
     }
 
-    /// A draining region still serves reads, and the stable vector waits for its entries. A region whose first entry
-    /// is not its announcement would never become a member.
+    /// A draining region still serves reads, and the stable vector waits for its entries.
     pub(super) fn may_retract(&self, now: Timestamp) -> bool {
-        self.next.vector.get(self.me()) > 0
-            && matches!(self.may_write(now), Ok(()) | Err(Rejection::Leaving))
+        matches!(self.may_write(now), Ok(()) | Err(Rejection::Leaving))
     }
 
     /// Retracts the twins that the last entry has left behind. This happens in the same command, so no reader sees them.

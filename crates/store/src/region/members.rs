@@ -112,12 +112,20 @@ impl Work<'_> {
         if let Some(found) = self.next.rolled_back {
             return Err(found.into());
         }
+        if self.awaits_announcement() {
+            return Err(Rejection::Joining);
+        }
         match self.catalog.regions.state(self.me()) {
             Some(MemberState::Joining) => Err(Rejection::Joining),
             Some(MemberState::Draining) => Err(Rejection::Leaving),
             Some(MemberState::Retired) => Err(Rejection::Retired),
             Some(MemberState::Active) | None => Ok(()),
         }
+    }
+
+    /// A region whose first entry is not its announcement would never become a member.
+    pub(super) fn awaits_announcement(&self) -> bool {
+        self.catalog.level >= Level::TENTH && self.next.vector.get(self.me()) == 0
     }
 
     /// A retired region originates nothing, ever; nor does one that is behind its own past.

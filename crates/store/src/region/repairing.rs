@@ -75,6 +75,7 @@ impl Work<'_> {
         if self.catalog.level >= Level::FEED_COPIES
             && !repairs.is_empty()
             && self.may_speak().is_ok()
+            && !self.awaits_announcement()
         {
             self.originate_bare(Entry {
                 repairs,

@@ -594,3 +594,17 @@ fn a_lost_renewal_gets_its_row_without_the_renewing_or_the_removing_region() {
         }
     }
 }
+
+#[test]
+fn a_region_writes_no_barrier_before_its_announcement() {
+    let (mut regions, now, level) = (Regions::new(2), at(0), Level::TENTH);
+    regions.apply(0, Command::Announce { now });
+    regions.apply(0, Command::Level { now, level });
+    regions.settle();
+    let barrier = Command::Upkeep(Upkeep::Expire {
+        now,
+        due: Vec::new(),
+    });
+    assert!(regions.apply(1, barrier).arrivals.is_empty());
+    assert_eq!(regions.apply(1, Command::Join { now }).arrivals.len(), 1);
+}
