@@ -27,7 +27,7 @@ interface CollectionAdvice { collection: string; conflicts: number; keys: Hot[];
 
 interface Collection {
   name: string; type: string; conflicts?: { policy?: string };
-  rules?: { definition: { fields?: { path: string; references?: string }[]; expiresAfter?: string; writes?: { at?: string } }; homes?: string[] };
+  rules?: { definition: { conflicts?: { policy?: string }; fields?: { path: string; references?: string }[]; expiresAfter?: string; writes?: { at?: string } }; homes?: string[] };
 }
 interface Status {
   compared?: { repaired: number };

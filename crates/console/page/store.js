@@ -84,10 +84,17 @@ function figures(regions) {
     {},
     figure("Reachable regions", `${heard.length} of ${regions.length}`),
     figure("Maximum lag", isWhole && !isCut ? span(most(({ convergence }) => convergence.lagSeconds ?? 0)) : "Unknown"),
-    figure("Open conflicts", element("a", { href: at("Conflicts") }, most(({ convergence }) => convergence.openConflicts).toLocaleString("en"))),
+    figure("Open conflicts", element("a", { href: at("Conflicts") }, openConflicts(heard))),
     figure("Backup age", element("a", { href: at("Backups") }, archive < 0 ? "No backups" : archive === Infinity || !hasWriter ? "Unknown" : span(archive))),
     agreed.length > 0 && figure("Consensus leader", leader ?? "None"),
   );
+}
+
+/** The highest count. Counting does not run merge functions, so they make it an upper bound. @param {Status[]} statuses */
+function openConflicts(statuses) {
+  const count = Math.max(...statuses.map(({ convergence }) => convergence.openConflicts));
+  const merges = statuses.some(({ collections }) => collections.some(({ rules }) => rules?.definition.conflicts?.policy === "Custom"));
+  return (merges && count > 0 ? "≤ " : "") + count.toLocaleString("en");
 }
 
 /** @param {Region} region @returns {{tone: Tone, text: string}} */
@@ -111,6 +118,6 @@ export function regionState({ region, status, error }) {
 function row(region) {
   const [{ tone, text }, last] = [regionState(region), session.known.get(region.region)?.status];
   const disk = last?.disk && `${Math.round((100 * last.disk.usedBytes) / last.disk.sizeBytes)} %`;
-  const figures = [region.nodes?.length || undefined, last && (last.leads === false ? "Unknown" : span(last.convergence.lagSeconds ?? 0)), last?.convergence.openConflicts.toLocaleString("en"), disk, last?.version];
+  const figures = [region.nodes?.length || undefined, last && (last.leads === false ? "Unknown" : span(last.convergence.lagSeconds ?? 0)), last && openConflicts([last]), disk, last?.version];
   return [region.region, badge(tone, text), ...figures.map((figure) => element(region.status ? "span" : "span.muted", {}, figure ?? "–"))];
 }
