@@ -24,7 +24,7 @@ use serde_json::{Map, Value, json};
 pub use route::{Answer, AnsweredBy, Content, Matter, Method, Route};
 pub use routes::{REASONS_EVERYWHERE, ROUTES};
 
-use crate::http::{Reason, media_type};
+use crate::http::{Reason, media_type, oversized};
 
 /// The route that answers `method` at `path`, a pattern of the table; HEAD is answered where GET is (RFC 9110,
 /// section 9.3.2).
@@ -150,6 +150,15 @@ fn problems(route: &Route) -> BTreeMap<u16, Vec<Reason>> {
 
 fn content(content: Content) -> Option<Value> {
     match content {
+        // A Text also accepts a Yjs update in place of operations.
+        Content::Json(schema @ "Operations") => {
+            let update = json!({ "schema": { "type": "string", "format": "binary" } });
+            Some(json!({
+                media_type::JSON: { "schema": reference(schema) },
+                media_type::BYTES: update,
+                oversized::TEXT_PART: update,
+            }))
+        }
         Content::Json(schema) => Some(json!({ media_type::JSON: { "schema": reference(schema) } })),
         Content::Lines(schema) => {
             Some(json!({ media_type::NDJSON: { "schema": reference(schema) } }))
