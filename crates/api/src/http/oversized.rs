@@ -1,5 +1,7 @@
 //! The limits within which an import recreates values that have outgrown the limits of ordinary writes.
 
+pub use atoll_core::types::counter_terms;
+
 use super::VALUE_BYTES_MAX;
 
 /// The media type of a Yjs update that may take a text up to [`TEXT_BYTES_MAX`].

@@ -2,12 +2,8 @@
 //!
 //! Until then, such a sum travels in `increment` as a string, because a JSON number would be rounded.
 
-use atoll_api::http::{BatchItem, RawJson};
+use atoll_api::http::{BatchItem, RawJson, oversized};
 use serde_json::{Value, json};
-
-const STEP: i64 = i64::MAX;
-/// Each region can move a sum by about two steps.
-const STEPS_MAX: u128 = 256;
 
 /// The argument of `increment` for a sum. `None` if no counter can have this value.
 pub(super) fn amount(digits: &str) -> Option<Value> {
@@ -51,22 +47,14 @@ pub(super) fn take_excess(write: &mut BatchItem) -> Option<Vec<BatchItem>> {
 
 /// Leaves one whole step in `amount`, and returns the other terms of its sum.
 fn take_steps(amount: &mut Value) -> Vec<Value> {
-    let Some(sum) = amount.as_str().and_then(wide) else {
+    let Some(mut terms) = amount.as_str().and_then(wide) else {
         return Vec::new();
     };
-    let step = if sum < 0 { -STEP } else { STEP };
-    *amount = Value::from(step);
-    let (mut rest, mut terms) = (sum - i128::from(step), Vec::new());
-    while rest != 0 {
-        let term = i64::try_from(rest).unwrap_or(step);
-        terms.push(Value::from(term));
-        rest -= i128::from(term);
-    }
-    terms
+    *amount = Value::from(terms.remove(0));
+    terms.into_iter().map(Value::from).collect()
 }
 
-fn wide(digits: &str) -> Option<i128> {
-    let sum: i128 = digits.parse().ok()?;
-    (i64::try_from(sum).is_err() && (sum / i128::from(STEP)).unsigned_abs() < STEPS_MAX)
-        .then_some(sum)
+/// The terms of a sum beyond 64 bits.
+fn wide(digits: &str) -> Option<Vec<i64>> {
+    oversized::counter_terms(digits.parse().ok()?).filter(|terms| terms.len() > 1)
 }

@@ -57,6 +57,24 @@ pub fn counter_change(action: &Action, value: i128) -> i128 {
     })
 }
 
+/// One or more increments of one sign that add up to `sum`. `None` for a sum far beyond what concurrent increments reach.
+#[must_use]
+pub fn counter_terms(sum: i128) -> Option<Vec<i64>> {
+    // Each region can move a sum by about two terms.
+    const TERMS_MAX: usize = 256;
+    let step = if sum < 0 { -i64::MAX } else { i64::MAX };
+    let (mut rest, mut terms) = (sum, Vec::new());
+    for _ in 0..TERMS_MAX {
+        let term = i64::try_from(rest).unwrap_or(step);
+        terms.push(term);
+        rest -= i128::from(term);
+        if rest == 0 {
+            return Some(terms);
+        }
+    }
+    None
+}
+
 /// Forget what is there, then add.
 #[derive(Debug, PartialEq)]
 pub(super) struct CounterOps {

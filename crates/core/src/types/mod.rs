@@ -22,7 +22,7 @@ mod written;
 use std::borrow::Cow;
 use std::sync::Arc;
 
-pub use self::counter::counter_change;
+pub use self::counter::{counter_change, counter_terms};
 pub use self::document::is_document_merge;
 pub(crate) use self::document::{Parent, members, purge as purge_document, written_field};
 pub use self::map::{FieldKind, field_kinds};

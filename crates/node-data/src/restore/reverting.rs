@@ -117,15 +117,17 @@ pub(super) fn intents(
     let mut actions = Vec::new();
     if lens.spec.rules.has_minimum {
         let value = then.map_or("0".into(), |then| String::from_utf8_lossy(&then.value.data));
-        let reset = format!(r#"{{"reset":true,"increment":{value}}}"#);
-        actions.push(Action::Ops(reset.into()));
+        actions.extend(increments(&value, |place, term| {
+            let reset = if place == 0 { r#""reset":true,"# } else { "" };
+            format!(r#"{reset}"increment":{term}"#)
+        })?);
     } else if then.is_none() && lens.spec.rules.has_soft_deletes {
         actions.push(Action::Ops(r#"{"purge":true}"#.into()));
     } else if then.is_none() || lens.spec.data_type.has_sums() || lens.spec.data_type.has_elements()
     {
         actions.push(Action::Delete);
     }
-    // The reset is the only write to an escrow counter, and sets no expiry.
+    // An escrow counter needs no other write, and has no expiry.
     let then = then.filter(|_| !lens.spec.rules.has_minimum);
     if let Some(then) = then {
         actions.extend(writes(lens.spec.data_type, then)?);
@@ -152,10 +154,9 @@ fn writes(data_type: DataType, then: &Shown) -> serde_json::Result<Vec<Action>> 
     };
     let text = &then.value.data;
     Ok(match data_type {
-        DataType::Counter => vec![ops(format!(
-            r#"{{"increment":{}}}"#,
-            String::from_utf8_lossy(text)
-        ))],
+        DataType::Counter => increments(&String::from_utf8_lossy(text), |_, term| {
+            format!(r#""increment":{term}"#)
+        })?,
         DataType::Set => parts(text)?
             .iter()
             .map(|part| ops(format!(r#"{{"add":{part}}}"#)))
@@ -163,12 +164,18 @@ fn writes(data_type: DataType, then: &Shown) -> serde_json::Result<Vec<Action>> 
         DataType::Map => {
             let mut actions = Vec::new();
             for (name, value) in serde_json::from_slice::<BTreeMap<String, &RawValue>>(text)? {
-                let (operation, parts) = match then.kinds.get(&name) {
-                    Some(FieldKind::Counter) => ("increment", vec![value.to_string()]),
+                let kind = then.kinds.get(&name);
+                let name = serde_json::to_string(&name)?;
+                let (operation, parts) = match kind {
+                    Some(FieldKind::Counter) => {
+                        actions.extend(increments(value.get(), |_, term| {
+                            format!(r#""increment":{{{name}:{term}}}"#)
+                        })?);
+                        continue;
+                    }
                     Some(FieldKind::Set) => ("add", parts(value.get().as_bytes())?),
                     Some(FieldKind::Register) | None => ("put", vec![value.to_string()]),
                 };
-                let name = serde_json::to_string(&name)?;
                 actions.extend(
                     parts
                         .iter()
@@ -185,6 +192,26 @@ fn writes(data_type: DataType, then: &Shown) -> serde_json::Result<Vec<Action>> 
             vec![Action::Put(then.value.clone())]
         }
     })
+}
+
+/// The operations that add `sum`, several if it exceeds 64 bits. `members` writes the JSON members for a term and its position.
+fn increments(
+    sum: &str,
+    members: impl Fn(usize, i64) -> String,
+) -> serde_json::Result<Vec<Action>> {
+    let Some(terms) = sum.parse::<i128>().ok().and_then(types::counter_terms) else {
+        let problem = format!("the counter is too large to restore: {sum}");
+        return Err(serde_json::Error::io(std::io::Error::other(problem)));
+    };
+    let action = |(place, term): (usize, i64)| {
+        let flag = if place == 0 {
+            ""
+        } else {
+            r#","oversized":true"#
+        };
+        Action::Ops(format!("{{{}{flag}}}", members(place, term)).into())
+    };
+    Ok(terms.into_iter().enumerate().map(action).collect())
 }
 
 #[cfg(test)]

@@ -46,20 +46,27 @@ pub fn split(update: &[u8], part_bytes: usize) -> Result<Vec<Vec<u8>>, Malformed
 
 /// The update to write for a checked part. It is empty if the text already contains the part.
 pub async fn admit(text: &Text, part: Bytes) -> Result<Bytes, DataError> {
-    folding::fold(text, None).await;
+    // A failed compaction is logged, and the next one does its work.
+    let _ = folding::fold(text, None).await;
     text.data.catch_up().await?;
     let read = text.read(move |reader| {
         let stored = reader.updates(reader.text.parts())?;
         if updates::covers(&stored, std::slice::from_ref(&part)) {
             return Ok(Bytes::from_static(updates::EMPTY));
         }
-        if reader.text.bytes() + part.len() as u64 > TEXT_BYTES_MAX as u64 {
-            let problem = "the text would exceed the 48 MiB limit for imports";
-            return Err(DataError::from(Rejection::TooLarge(problem.into())));
-        }
+        check_room(reader.text.bytes(), part.len())?;
         Ok(part)
     });
     Ok(read.await?.0)
+}
+
+/// Rejects `more` bytes that would make even an oversized text too large.
+pub(crate) fn check_room(bytes: u64, more: usize) -> Result<(), Rejection> {
+    if bytes + more as u64 > TEXT_BYTES_MAX as u64 {
+        let problem = "the text would exceed the 48 MiB limit for imports and restores";
+        return Err(Rejection::TooLarge(problem.into()));
+    }
+    Ok(())
 }
 
 /// Halves a string or a list of values until each piece fits. Never separates a surrogate pair.

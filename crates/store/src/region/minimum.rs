@@ -6,6 +6,7 @@ use atoll_core::intent::{Action, Intent, Refusal, Rejection};
 use atoll_core::member::Member;
 use atoll_core::rights::{self, Holders, PoolStep, Rights, Share};
 use atoll_core::state::{ReadState, SlotName};
+use atoll_core::types::counter_terms;
 use atoll_core::{
     Entry, Level, MemberState, Operation, Path, RegionName, SlotWrite, Timestamp, agreement,
 };
@@ -112,11 +113,18 @@ impl Work<'_> {
             return Ok(());
         };
         let change = i128::from(*delta) - forgotten;
-        let too_far = |_| Rejection::InvalidValue("the change does not fit in 64 bits".into());
-        *delta = change.try_into().map_err(too_far)?;
-        let (me, delta) = (&self.identity.region, *delta);
-        if delta >= 0 {
-            writes.extend(match self.drafts_as {
+        let terms = counter_terms(change)
+            .filter(|terms| terms.len() == 1 || self.catalog.level >= Level::OVERSIZED_WRITES)
+            .ok_or_else(|| Rejection::InvalidValue("the change does not fit in 64 bits".into()))?;
+        *delta = terms[0];
+        writes.extend(terms[1..].iter().map(|&delta| SlotWrite::Add {
+            path: Path::root(),
+            delta,
+            fraction: Default::default(),
+        }));
+        let me = &self.identity.region;
+        if change >= 0 {
+            writes.extend(terms.iter().flat_map(|&delta| match self.drafts_as {
                 Some(_) => Vec::new(),
                 None if request.idempotency.is_some() => rights::pooled(me, delta),
                 // A part for an unreachable region would be stranded. The other regions can request shares.
@@ -124,7 +132,7 @@ impl Work<'_> {
                     Vec::new()
                 }
                 None => rights::dealt(me, &self.sellers(), delta),
-            });
+            }));
             return Ok(());
         }
         let rights = self.rights(&root).map_err(Failure::State)?;
@@ -133,7 +141,7 @@ impl Work<'_> {
             Some(_) => match self.admitted_while_another_sells(intent) {
                 None => rights.value(),
                 Some(admitted) => {
-                    writes.extend(rights::charged(me, delta));
+                    writes.extend(terms.iter().flat_map(|&delta| rights::charged(me, delta)));
                     rights.within(&admitted, &rights::holders(&self.catalog.regions, true))
                 }
             },

@@ -188,3 +188,48 @@ async fn every_type_comes_back_and_what_cannot_be_had_is_refused() {
             .contains("another store")
     );
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn oversized_values_are_restored() {
+    use base64::Engine as _;
+
+    let bucket = Bucket::start("file").unwrap();
+    let types = [
+        ("c", "type: Counter"),
+        ("m", "type: Map"),
+        ("d", "type: Document"),
+        ("t", "type: Text"),
+    ];
+    let backup = format!("backup: {{to: '{}'}}", bucket.url("crm"));
+    let store = Store::start(&manifest(&backup, &types)).await;
+    let path = store.dev.directory.path().join("text.ndjson");
+    for client in [7_u8, 8] {
+        // The client inserts a binary value of 9 MiB into the root `t`, and deletes nothing.
+        let mut update = vec![1, 1, client, 0, 3, 1, 1, b't', 0x80, 0x80, 0xC0, 4];
+        update.resize(update.len() + (9 << 20) + 1, 0);
+        let update = base64::engine::general_purpose::STANDARD.encode(update);
+        std::fs::write(&path, format!(r#"{{"key":"k","valueBase64":"{update}"}}"#)).unwrap();
+        store.atoll(&format!("import t {}", path.display()));
+        let script = r#"eu POST c/keys/k/ops {"increment":9223372036854775807,"oversized":true}
+            eu POST m/keys/k/ops {"increment":{"n":-9223372036854775808},"oversized":true}"#;
+        store.play(script).await;
+    }
+    let numbers = "1e15,".repeat(60_000);
+    store
+        .ok(&format!(r#"eu PUT d/keys/k {{"a":[{numbers}1]}}"#))
+        .await;
+    store.play("settle\n atoll backup create good").await;
+    for (name, _) in types {
+        let before = store.atoll(&format!("export {name}"));
+        store
+            .play(&format!("eu DELETE {name}/keys/k\n settle"))
+            .await;
+        let line = format!("--backup good --collection {name} --mode AsOf");
+        assert_eq!(counts(&store, &line), [1, 0, 0, 0], "{name}");
+        store.play("settle").await;
+        assert!(
+            store.atoll(&format!("export {name}")) == before,
+            "{name} differs"
+        );
+    }
+}

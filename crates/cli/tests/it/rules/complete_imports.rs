@@ -142,6 +142,20 @@ async fn counters_beyond_64_bits_survive_export_and_import() {
 }
 
 #[tokio::test]
+async fn stock_beyond_64_bits_can_be_imported_again() {
+    let store = Store::start(&manifest(&[
+        ("stock", "type: Counter"),
+        ("stock-copy", "type: Counter, min: 0"),
+    ]))
+    .await;
+    let add = r#"eu POST stock/keys/k/ops {"increment":9223372036854775807,"oversized":true}"#;
+    store.play(&[add, add, add, "settle"].join("\n")).await;
+    assert!(round_trip(&store, "stock").contains(":27670116110564327421"));
+    let oversell = r#"eu POST stock-copy/keys/k/ops {"reset":true,"decrement":1,"oversized":true}"#;
+    assert_eq!(store.ask(oversell).await.body["reason"], "BoundReached");
+}
+
+#[tokio::test]
 async fn a_field_that_is_stored_larger_than_one_write_survives_export_and_import() {
     let store = Store::start(&manifest(&[
         ("notes", "type: Document"),
