@@ -43,7 +43,10 @@ pub struct Extent {
 
 impl Extent {
     /// Counts an operation.
-    pub(crate) fn write(&self, operation: &Operation) -> Result<(), Rejection> {
+    ///
+    /// # Errors
+    /// If the entry becomes too large.
+    pub fn write(&self, operation: &Operation) -> Result<(), Rejection> {
         self.add(size(operation))
     }
 

@@ -75,6 +75,11 @@ impl Work<'_> {
             Some(Transfer::Pool(_)) | None => {
                 let mut operation = expand(&self.tx, lens, intent, entry, extent)?;
                 self.keep_minimum(intent, place, request, &mut operation)?;
+                // A change beyond 64 bits has become many additions, which the extent has not counted.
+                let terms = operation.writes.iter().filter(|write| matches!(write, atoll_core::SlotWrite::Add { path, .. } if path.is_root()));
+                if terms.count() > 1 {
+                    extent.write(&operation)?;
+                }
                 Ok(operation)
             }
         }
