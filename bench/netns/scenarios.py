@@ -50,10 +50,11 @@ def slow_link(run: Run) -> Figures:
 
 def home(run: Run) -> Figures:
     network, nodes = start(run, TWO, {"at": "Home", "home": {"regions": ["eu"]}})
-    network.shape("ap", 2)
-    began = time.monotonic()
-    yield "1 MB write to a home region at 2 Mbit/s: outcome", nodes["ap"].put("large", os.urandom(10**6), "orders").outcome
-    yield "1 MB write to a home region at 2 Mbit/s: response, s", time.monotonic() - began
+    for mbit in (2, 1):
+        network.shape("ap", mbit)
+        title, began = f"1 MB write to a home region at {mbit} Mbit/s", time.monotonic()
+        yield f"{title}: outcome", nodes["ap"].put(f"large-{mbit}", os.urandom(10**6), "orders").outcome
+        yield f"{title}: response, s", time.monotonic() - began
 
 
 def slow_leader(run: Run) -> Figures:
