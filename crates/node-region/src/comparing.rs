@@ -212,16 +212,16 @@ impl Comparing {
         let has_spans = self.raft.catalog().level >= Level::SPAN_DIGESTS;
         let peer = match peer {
             Some(peer) if has_spans && peer.region != self.raft.identity.region => peer,
-            other => return self.compare_chunk(from, other).await,
+            other => return Box::pin(self.compare_chunk(from, other)).await,
         };
         let pause_min = comparing::wide_area_pause(with_data(&self.raft.catalog()).len());
         if !stride.is_span() {
-            let (to, pause) = self.compare_chunk(from, Some(peer)).await?;
+            let (to, pause) = Box::pin(self.compare_chunk(from, Some(peer))).await?;
             stride.on_chunk();
             let is_last = to == compare::END;
             return Ok((to, if is_last { pause.max(pause_min) } else { pause }));
         }
-        match self.compare_span(from.clone(), peer).await? {
+        match Box::pin(self.compare_span(from.clone(), peer)).await? {
             (Some(to), pause) => Ok((to, pause.max(pause_min))),
             (None, pause) => {
                 stride.on_mismatch();
