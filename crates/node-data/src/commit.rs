@@ -8,6 +8,7 @@ use atoll_core::intent::{Action, Intent, Refusal};
 use atoll_core::{Dot, RegionName, VersionVector};
 use atoll_store::{Request, Written};
 
+use super::requeue::cancelled_prefix;
 use super::scripts::ScriptStep;
 use super::session::shown_regions;
 use super::{Data, DataError};
@@ -177,6 +178,11 @@ impl Data {
                 Box::pin(self.wait_for_scripts(&request, &mut within)).await
             }
             Some(ScriptStep::Commit) | None => None,
+        };
+        let _cancelling = if cancelled_prefix(&request).is_some() {
+            Some(Box::pin(self.0.scripts.requeuing.read()).await)
+        } else {
+            None
         };
         self.check_write(&request)?;
         if self.has_functions_for(&request) && !request.is_drop() {

@@ -46,11 +46,8 @@ impl Data {
         bounds: PageBounds,
         mut like: Write,
     ) -> Result<Deleted, DataError> {
-        self.check_right(
-            Verb::Write,
-            &collection,
-            &String::from_utf8_lossy(&bounds.prefix),
-        )?;
+        let prefix = String::from_utf8_lossy(&bounds.prefix).into_owned();
+        self.check_right(Verb::Write, &collection, &prefix)?;
         self.catch_up_with_consensus(&collection, Some(like.within))
             .await?;
         if self.node().catalog().level < Level::RETRIES {
@@ -74,6 +71,12 @@ impl Data {
                 key,
                 ..Intent::for_collection(collection.clone(), Action::Check)
             });
+        // A caller who may not list the keys must not cancel their pops.
+        if let Some(standing) = self.bounds()? {
+            standing.check(Verb::Read, collection.as_str(), &prefix)?;
+        }
+        self.cancel_reachable_pops(&collection, &prefix, Some(like.within))
+            .await?;
         let now_ms = self.bulk_delete_time_ms();
         // A single region also lists keys that it considers expired. They do not count as deleted.
         let trusted_ms = self.node().host().clock.estimate().discardable_ms();
@@ -96,6 +99,9 @@ impl Data {
             },
         );
         let ((keys, count, next), mut session) = listed.await?;
+        // A pop may have emptied a key just before the listing.
+        self.cancel_reachable_pops(&collection, &prefix, Some(like.within))
+            .await?;
         if let Some(derived) = &mut like.request.derived {
             (derived.count, derived.next) = (count.try_into().ok(), next.clone());
         }

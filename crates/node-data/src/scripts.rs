@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use tokio::sync::OwnedRwLockReadGuard;
+use tokio::sync::{OwnedRwLockReadGuard, RwLock};
 use tokio::time::Instant;
 
 use atoll_api::http::{Reason, RequestTimeout};
@@ -62,6 +62,8 @@ pub trait ScriptRunner: Send + Sync {
 pub(crate) struct State {
     runner: OnceLock<Weak<dyn ScriptRunner>>,
     pub(crate) locks: KeyLocks,
+    /// See [`Data::delay_cancellations`].
+    pub(crate) requeuing: RwLock<()>,
 }
 
 impl Data {

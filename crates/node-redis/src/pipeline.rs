@@ -210,20 +210,24 @@ impl Client {
                 .check_call(scope, &refusals::call(vec!["flushdb".into()])?)?;
         }
         // An unreachable home region must not prevent the flush of other keys.
-        let mut cancelled: Answer<()> = Ok(());
+        let mut cancelled: Result<(), DataError> = Ok(());
         for scope in &scopes {
             self.data
                 .catch_up_with_consensus(&scope.database, None)
                 .await?;
-            if self.data.can_requeue(&scope.database) {
-                cancelled = Box::pin(self.cancel_pops(scope)).await.and(cancelled);
-            }
+            let mut result = Box::pin(self.data.cancel_pops(&scope.database, "", None)).await;
             let mut cursor = Some(Bytes::from("0"));
             while let Some(from) = cursor {
                 cursor = Some(self.delete_page(scope, from).await?).filter(|next| next != "0");
             }
+            if result.is_ok() {
+                // A pop may have emptied a key before the scan reached it.
+                result = Box::pin(self.data.cancel_pops(&scope.database, "", None)).await;
+            }
+            cancelled = cancelled.and(result);
         }
-        cancelled.map(|()| Reply::OK)
+        cancelled?;
+        Ok(Reply::OK)
     }
 
     /// Answers with the next cursor.

@@ -9,7 +9,7 @@ mod pending;
 pub(crate) mod undo;
 
 use std::collections::{BTreeSet, VecDeque};
-use std::sync::{Arc, Mutex};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -17,7 +17,6 @@ use prost::Message as _;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use atoll_api::http::Reason;
 use atoll_core::types::mixed::{Batch, Call, Effect, Scope};
 use atoll_node_data::scripts::{Output, Written};
 use atoll_node_data::{Data, DataError, EphemeralMessage};
@@ -41,7 +40,6 @@ const IDS_MAX: usize = 4096;
 const ABANDONED_PER_TICK: usize = 64;
 /// Precedes a pop with the same seed, which asks the nodes to record the pop.
 const EXPIRY_PROBE: &str = "pexpiretime";
-const FLUSH_SEED: u64 = u64::from_be_bytes(*b"flush-db");
 
 /// A pop's id is the random seed of its call.
 #[derive(Default)]
@@ -150,28 +148,6 @@ impl Client {
                 .collect(),
         );
         Ok(written)
-    }
-
-    /// Cancels a database's pending pops, because a flush does not find the keys that they have emptied.
-    /// Deletes one name in each deciding region, and fails if one is unreachable.
-    pub(crate) async fn cancel_pops(&self, scope: &Arc<Scope>) -> Answer<()> {
-        let mut result: Answer<()> = Ok(());
-        for name in self.data.key_per_decider(&scope.database) {
-            let name = Bytes::from(name);
-            if scope.prefix_of(&name).is_some() {
-                continue;
-            }
-            let marker = Batch {
-                scope: Arc::clone(scope),
-                ..self.batch(vec![probe("del", &name, FLUSH_SEED)])
-            };
-            if let Err(error) = Box::pin(self.write(&marker, None, None)).await
-                && matches!(error.reason(), Reason::HomeAway | Reason::OutcomeUnknown)
-            {
-                result = Err(error.into());
-            }
-        }
-        result
     }
 
     /// Confirms the pops whose replies go to the client, or abandons all if the connection closes instead.

@@ -74,6 +74,27 @@ test("a lost pop respects later removals, and restores the TTL", async (t) => {
   assert.equal(await eu("exists deleted emptied trimmed scripted cancelled"), 0);
 });
 
+test("a delete by prefix cancels the lost pops that have emptied its keys", async (t) => {
+  const { store, eu, us } = await regions(t, { names: ["eu", "us", "ap"], failoverAfter: "60s" });
+  const keys = ["kept", "near:jobs", "far:jobs"];
+  for (const key of keys) await eu("rpush", key, "a");
+  await store.settle();
+  for (const from of ["eu", "us"]) await store.link(from, "ap", "pause");
+  const worker = await store.client("ap");
+  worker.pipeline(keys.map((key) => `lpop ${key}`));
+  await until("the pops have replicated", async () => (await us("exists", ...keys)) === 0);
+  for (const [region, prefix] of [["eu", "near:"], ["us", "far:"]]) {
+    assert.equal((await store.call("DELETE", region, `/v1/collections/cache/keys?prefix=${prefix}`)).deleted, 0);
+  }
+  // A client that disconnects within 100 ms is taken not to want the reply.
+  await eu("blpop none 0.2");
+  worker.socket.destroy();
+  for (const from of ["eu", "us"]) await store.link(from, "ap", "resume");
+  // The first pop is undone last.
+  await until("the other job is back", async () => (await eu("llen kept")) === 1);
+  assert.equal(await eu("exists near:jobs far:jobs"), 0);
+});
+
 test("consensus requeues a job whose worker disconnects", async (t) => {
   const names = ["eu", "us", "ap"];
   const { store } = await regions(t, { names, collections: [{ name: "cache", type: "Mixed", writes: { at: "Majority" } }], failoverAfter: "60s" });

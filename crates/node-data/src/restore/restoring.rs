@@ -177,6 +177,12 @@ impl Restore {
                 Box::pin(self.restore_databases(&past, collection, &mut writing)).await?;
                 continue;
             }
+            if self.request.mode == RestoreMode::AsOf && !self.request.plan {
+                let prefix = self.request.prefix.as_deref().unwrap_or_default();
+                self.data
+                    .cancel_reachable_pops(collection, prefix, None)
+                    .await?;
+            }
             let mut start = Some(Bytes::new());
             while let Some(from) = start {
                 let page = self.restore_page(&past, collection, from, &mut writing);

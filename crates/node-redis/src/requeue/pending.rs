@@ -13,12 +13,12 @@ use atoll_core::state::SlotName;
 use atoll_core::types::mixed::{Batch, Call, Scope};
 use atoll_core::{CollectionName, ReplicaId};
 use atoll_node_data::requeue::{
-    AppliedGroup, ApplyObserver, REQUEST_HASH, Request, moved_collections,
+    AppliedGroup, ApplyObserver, REQUEST_HASH, Request, cancelled_prefix, moved_collections,
 };
 use atoll_node_data::scripts::Written;
 use atoll_node_host::memory::{MemoryBudget, Pool, Reservation};
 
-use super::{EXPIRY_PROBE, FLUSH_SEED, KEPT_FOR};
+use super::{EXPIRY_PROBE, KEPT_FOR};
 use crate::popped::{Popped, is_pop};
 use crate::{Redis, locked, probes};
 
@@ -70,11 +70,11 @@ impl ApplyObserver for Redis {
             pending.note_write(request, written, self.data.memory());
         });
         for collection in group.dropped() {
-            pending.clear(collection);
+            pending.clear(collection, "");
         }
         if !pending.by_id.is_empty() {
             for collection in moved_collections(group) {
-                pending.clear(&collection);
+                pending.clear(&collection, "");
             }
         }
     }
@@ -130,6 +130,9 @@ impl Pending {
     }
 
     fn note_write(&mut self, request: &Request, written: &Written, memory: &MemoryBudget) {
+        if let Some((collection, prefix)) = cancelled_prefix(request) {
+            return self.clear(collection, prefix);
+        }
         let replies = written.output.replies();
         // Spares most writes the decoding: a recorded pop returns strings, after its probe.
         let has_strings = |reply: &Bytes| matches!(reply.first(), Some(b'$' | b'*' | b'~'));
@@ -187,8 +190,8 @@ impl Pending {
     }
 
     fn note_call(&mut self, scope: &Scope, call: &Call) {
-        if call.command.name == "flushdb" || call.seed == FLUSH_SEED {
-            return self.clear(&scope.database);
+        if call.command.name == "flushdb" {
+            return self.clear(&scope.database, "");
         }
         let elements = match call.command.name {
             name if ADDITIONS.contains(&name) => return,
@@ -231,9 +234,12 @@ impl Pending {
             .collect()
     }
 
-    fn clear(&mut self, collection: &CollectionName) {
+    fn clear(&mut self, collection: &CollectionName, prefix: &str) {
         let ids = Vec::from_iter(self.by_id.keys().copied());
-        self.retain(ids, |record| record.pop.root.collection != *collection);
+        self.retain(ids, |record| {
+            let root = &record.pop.root;
+            root.collection != *collection || !root.key.as_str().starts_with(prefix)
+        });
     }
 
     fn retain(&mut self, ids: Vec<u64>, mut keeps: impl FnMut(&mut Record) -> bool) {
@@ -249,6 +255,7 @@ impl Pending {
 mod tests {
     use atoll_core::types::mixed::Protocol;
     use atoll_core::{Dot, Timestamp};
+    use atoll_node_data::requeue::cancellation;
     use atoll_node_data::scripts::Output;
 
     use super::*;
@@ -278,6 +285,27 @@ mod tests {
             &written,
             &MemoryBudget::default(),
         );
+    }
+
+    #[test]
+    fn a_cancellation_applies_only_to_its_collection_and_prefix() {
+        for (name, prefix, is_kept) in [
+            ("jobs", "", false),
+            ("jobs", "q", false),
+            ("jobs", "q2", true),
+            ("other", "q", true),
+        ] {
+            let mut pending = Pending::default();
+            apply(
+                &mut pending,
+                &["pexpiretime q1", "lpop q1"],
+                &[":-1\r\n", "$1\r\na\r\n"],
+            );
+            let name: CollectionName = name.parse().unwrap();
+            let request = cancellation(&name, "q1".parse().unwrap(), prefix);
+            pending.note_write(&request, &Written::default(), &MemoryBudget::default());
+            assert_eq!(pending.get(7).is_some(), is_kept, "{name} {prefix}");
+        }
     }
 
     #[test]

@@ -84,6 +84,7 @@ async fn undo(redis: &Arc<Redis>, data: &Data, id: u64, pop: &Pop) -> Result<boo
             .trial(Arc::clone(scope), move |trial| draft(trial, drafted))
             .await?;
         data.wait_for_observer().await?;
+        let _delayed = data.delay_cancellations().await;
         if current(redis, id).is_none_or(|now| now.popped != *popped) {
             break;
         }
