@@ -7,9 +7,10 @@ use atoll_core::{Content, Level, Policy, Timestamp, UpdateDelete, Value, types};
 use atoll_store::{Command, Upkeep, kinds, query, records};
 
 use super::commands::{all_types, at, configure, intent, key, name, patch, put};
-use super::recovery::{come_back, rows};
+use super::recovery::come_back;
 use super::redis_clients::Pair;
 use super::regions::Regions;
+use super::shown::conflicts;
 
 /// A key, a write of the item `#`, and a read that lists or sums the items.
 const TYPES: [(&str, &str, &str); 9] = [
@@ -68,6 +69,17 @@ fn collect_garbage(pair: &mut Pair, ms: u64) {
         .0
         .apply(0, Command::Upkeep(Upkeep::Expire { now: at(ms), due }));
     assert_eq!(group.expired, 1);
+}
+
+/// The keys of region 0's ledger rows of expiries.
+fn expired_keys(pair: &Pair) -> Vec<String> {
+    let region = pair.0.seats[0].region();
+    let collections = region.catalog().collections.values().cloned().collect();
+    conflicts(&**region.engine(), collections)
+        .iter()
+        .filter(|conflict| conflict.verdict.policy == "Expiry")
+        .map(|conflict| conflict.row.at.key.to_string())
+        .collect()
 }
 
 /// The sorted values in the ledger rows of expiries, on which both regions agree.
@@ -570,7 +582,7 @@ fn the_renewal_of_an_evicted_region_gets_a_row_if_its_items_are_gone() {
             pair.run(1, 90, &format!("pexpire {key} 900; persist {key}"));
             pair.run(0, written_ms, &format!("sadd {key} 4"));
             come_back(&mut pair.0);
-            assert_eq!(rows(&pair.0), vec!["k update-delete"; count], "{key}");
+            assert_eq!(expired_keys(&pair), vec!["k"; count], "{key}");
         }
     }
 }
@@ -588,7 +600,7 @@ fn a_lost_renewal_gets_its_row_without_the_renewing_or_the_removing_region() {
             for from in order {
                 pair.0.deliver(from, 0, usize::MAX);
             }
-            assert_eq!(rows(&pair.0), ["k update-delete"], "{write}");
+            assert_eq!(expired_keys(&pair), ["k"], "{write}");
             // The renewing region adds the value to the same row.
             assert_eq!(discarded(&mut pair).len(), 1, "{write}");
         }
