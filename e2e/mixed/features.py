@@ -82,6 +82,7 @@ def exceed_64_bits(eu: Node, _us: Node) -> None:
 
 def change_policy(eu: Node, _us: Node) -> None:
     """Changes a policy and reverts it, which leaves a record for the change feed."""
+    eu.call("PUT", key_path("mirrored", "a"), 1)
     declared = eu.overrides["collections"]
     changed = [{**one, "conflicts": {"updateDelete": "DeleteWins"}} if one["name"] == "mirrored" else one for one in declared]
     for collections in changed, declared:
@@ -156,6 +157,8 @@ def declare_issuer(eu: Node, _us: Node) -> None:
     keys = {"keys": [{"kty": "OKP", "crv": "Ed25519", "x": "B" * 42 + "A"}]}
     issuer = {"url": "https://login.example", "audience": "web", "audiences": ["mobile"], "subjectPrefix": "sso-", "jwks": keys}
     eu.call("PUT", "/v1/access/issuers/sso", issuer)
+    eu.call("PUT", "/couch/boards/team")
+    eu.call("PUT", "/couch/boards/team/plan", {"title": "Plan"})
 
 
 INVOICE_FIELDS = [{"path": "/customer", "type": "String", "required": True, "then": "/day"}, {"path": "/tags", "each": True}]
