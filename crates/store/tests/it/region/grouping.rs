@@ -6,7 +6,7 @@ use atoll_store::{Command, Outcome};
 use proptest::prelude::*;
 
 use super::engines::{Kind, Seat, identity};
-use super::history::{History, Mix, REGIONS, holds, play};
+use super::history::{History, Mix, REGIONS, holds, play, play_across_upgrade};
 use super::trim::rows;
 
 /// Sizes of groups, taken in turn; 0 is a restart.
@@ -79,4 +79,18 @@ fn both_engines_have_the_same_effect() {
 #[test]
 fn a_region_on_disk_goes_on_after_a_restart() {
     check(Kind::Rocks, 1, &[RESTARTED]);
+}
+
+#[test]
+fn grouping_and_memory_do_not_matter_across_an_upgrade() {
+    for mix in [Mix::Everything, Mix::Pruning] {
+        holds(200, mix, |history| {
+            let regions = play_across_upgrade(history);
+            regions.check_follower(1, Kind::Memory);
+            let mut small = Seat::new(Kind::Memory, &identity(1));
+            apply(&mut small, &regions.commands[1], ALONE);
+            prop_assert_eq!(small.everything(), regions.seats[1].everything());
+            Ok(())
+        });
+    }
 }

@@ -149,6 +149,26 @@ pub(crate) fn play(history: &History) -> Regions {
     regions
 }
 
+/// Plays a history that starts at level 9, and reaches level 10 early. Regions truncate their logs.
+pub(crate) fn play_across_upgrade(history: &History) -> Regions {
+    let (mut regions, mut now_ms) = (Regions::announced(REGIONS), 0);
+    let raise = |level: Level| Command::Level { now: at(0), level };
+    regions.apply(0, raise(Level::NINTH));
+    regions.settle();
+    let length = history.steps.len();
+    for (position, step) in history.steps.iter().enumerate() {
+        if position == [0, length / 3][length % 2] {
+            regions.apply(0, raise(Level::TENTH));
+        }
+        play_step(&mut regions, step, &mut now_ms);
+        if let Step::Stable { who } = step {
+            regions.truncate(who.start);
+        }
+    }
+    regions.settle();
+    regions
+}
+
 /// All collections under one of a few policies. An odd number declares one more.
 fn policies(nth: usize) -> Vec<CollectionSpec> {
     let policy = [

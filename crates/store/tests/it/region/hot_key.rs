@@ -1,97 +1,19 @@
 //! What a hot key costs: hundreds of versions in flight from each of three regions make work in proportion
 //! to their number, not to the pairs of them.
 
-use std::ops::Bound;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::Ordering;
 
 use atoll_core::{Policy, UpdateDelete};
-use atoll_store::engine::{
-    Batch, Change, Direction, Disk, Engine, EngineError, Family, MemoryEngine, Read, Visit,
-};
+use atoll_store::engine::{Engine, Family};
 use atoll_store::{Command, Region};
 use bytes::Bytes;
 
 use super::commands::{all_types, at, configure, intent, put};
+use super::counting::Counting;
 use super::engines::{identity, remote};
 use super::regions::Regions;
 use super::shown::conflicts;
-
-/// An engine that counts what is written to history and ledger, and what is read.
-#[derive(Default)]
-struct Counting {
-    inner: MemoryEngine,
-    changes: AtomicUsize,
-    reads: AtomicUsize,
-    entries_read: AtomicUsize,
-}
-
-impl Read for Counting {
-    fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
-        self.reads.fetch_add(1, Ordering::Relaxed);
-        self.entries_read
-            .fetch_add(usize::from(family == Family::Arrival), Ordering::Relaxed);
-        self.inner.get(family, key)
-    }
-
-    fn scan(
-        &self,
-        family: Family,
-        from: Bound<&[u8]>,
-        to: Bound<&[u8]>,
-        direction: Direction,
-        visit: &mut Visit<'_>,
-    ) -> Result<(), EngineError> {
-        self.reads.fetch_add(1, Ordering::Relaxed);
-        let mut count = |key: &[u8], value: &[u8]| {
-            self.reads.fetch_add(1, Ordering::Relaxed);
-            visit(key, value)
-        };
-        self.inner.scan(family, from, to, direction, &mut count)
-    }
-}
-
-impl Engine for Counting {
-    fn with_snapshot(&self, read: &mut dyn FnMut(&dyn Read)) {
-        self.inner.with_snapshot(read);
-    }
-
-    fn commit(&self, batch: &Batch) -> Result<(), EngineError> {
-        let family = |change| match change {
-            Change::Put { family, .. }
-            | Change::Delete { family, .. }
-            | Change::DeleteRange { family, .. } => family,
-        };
-        let counted = |family: &Family| matches!(family, Family::History | Family::Ledger);
-        let changes = batch.changes().map(family).filter(counted).count();
-        self.changes.fetch_add(changes, Ordering::Relaxed);
-        self.inner.commit(batch)
-    }
-
-    fn append(&self, batch: &Batch, sync: bool) -> Result<(), EngineError> {
-        self.inner.append(batch, sync)
-    }
-
-    fn checkpoint(&self) -> Result<Arc<dyn Read>, EngineError> {
-        self.inner.checkpoint()
-    }
-
-    fn flush(&self) -> Result<(), EngineError> {
-        self.inner.flush()
-    }
-
-    fn unflushed_bytes(&self) -> Result<u64, EngineError> {
-        self.inner.unflushed_bytes()
-    }
-
-    fn disk(&self) -> Result<Disk, EngineError> {
-        self.inner.disk()
-    }
-
-    fn writable(&self) -> Result<(), EngineError> {
-        self.inner.writable()
-    }
-}
 
 /// Changes and reads for each version, in hundredths, when so many are in flight from each of three regions
 /// and arrive one by one.
@@ -125,8 +47,9 @@ fn cost(in_flight: u64) -> (usize, usize) {
         rows > 0 && rows <= versions,
         "{rows} rows of {versions} versions"
     );
-    let hundredths = |count: &AtomicUsize| 100 * count.load(Ordering::Relaxed) / versions;
-    (hundredths(&engine.changes), hundredths(&engine.reads))
+    let changes = engine.changes(Family::History) + engine.changes(Family::Ledger);
+    let reads = engine.reads.load(Ordering::Relaxed);
+    (100 * changes / versions, 100 * reads / versions)
 }
 
 /// Caught: a scan of history that goes on when its visitor has enough.
