@@ -111,7 +111,7 @@ impl EntryWrite<'_> {
         if self.operation.merging.clears_expired.is_some() {
             let root = self.operation.slot(&Path::root());
             let slot = state.slot(&root)?;
-            self.put_with_trace(state, &root, slot);
+            self.put_with_trace(state, &root, slot)?;
         }
         if self.operation.writes.len() >= BULK_INSERTS_MIN {
             return Ok(conflicts + self.apply_many(state, index)?);
@@ -243,7 +243,7 @@ impl EntryWrite<'_> {
         mut version: Version,
     ) -> Result<usize, S::Error> {
         let mut slot = state.slot(at)?;
-        self.supersede(state, at, &mut slot);
+        self.supersede(state, at, &mut slot)?;
         let seen = Seen {
             dependencies: &self.entry.dependencies,
             context: self.context(),
@@ -259,22 +259,28 @@ impl EntryWrite<'_> {
     }
 
     /// Takes the siblings that this write has seen out of the slot, into its history.
-    fn supersede<S: WriteState>(&self, state: &mut S, at: &SlotName, slot: &mut Slot) {
+    fn supersede<S: WriteState>(
+        &self,
+        state: &mut S,
+        at: &SlotName,
+        slot: &mut Slot,
+    ) -> Result<(), S::Error> {
         let mut siblings = std::mem::take(&mut slot.siblings);
         for version in siblings.extract_if(.., |v| self.has_seen(v.dot)) {
             if version.dot == self.entry.version_dot() {
                 continue; // replaced within its own entry: no other region ever sees it
             }
             let past = version.superseded(self.entry.version_dot());
+            state.put_history(at, slot, &past)?;
             slot.note_history(&past);
-            state.put_history(at, &past);
         }
         slot.siblings = siblings;
+        Ok(())
     }
 
     fn clear_below<S: WriteState>(&self, state: &mut S, at: &SlotName) -> Result<(), S::Error> {
         self.change_below(state, at, |state, below, slot| {
-            self.supersede(state, below, slot);
+            self.supersede(state, below, slot)
         })
     }
 
@@ -283,14 +289,14 @@ impl EntryWrite<'_> {
         &self,
         state: &mut S,
         at: &SlotName,
-        change: impl Fn(&mut S, &SlotName, &mut Slot),
+        change: impl Fn(&mut S, &SlotName, &mut Slot) -> Result<(), S::Error>,
     ) -> Result<(), S::Error> {
         let mut page = state.page_below(at, None)?;
         loop {
             for (path, mut slot) in page.slots {
                 if slot.siblings.iter().any(|v| self.has_seen(v.dot)) {
                     let below = self.operation.slot(&path);
-                    change(state, &below, &mut slot);
+                    change(state, &below, &mut slot)?;
                     state.put_slot(&below, slot);
                     state.release_memory()?;
                 }
@@ -312,8 +318,8 @@ impl EntryWrite<'_> {
         // First, since a store reads the slot itself on the way.
         self.clear_below(state, at)?;
         let mut slot = state.slot(at)?;
-        self.supersede(state, at, &mut slot);
-        self.put_with_trace(state, at, slot);
+        self.supersede(state, at, &mut slot)?;
+        self.put_with_trace(state, at, slot)?;
         if !at.path.is_root() {
             let root = self.operation.slot(&Path::root());
             let mut slot = state.slot(&root)?;
@@ -324,7 +330,12 @@ impl EntryWrite<'_> {
     }
 
     /// Stores a slot with a record of this removal in its history. A late renewal finds the ended lifetime there.
-    fn put_with_trace<S: WriteState>(&self, state: &mut S, at: &SlotName, mut slot: Slot) {
+    fn put_with_trace<S: WriteState>(
+        &self,
+        state: &mut S,
+        at: &SlotName,
+        mut slot: Slot,
+    ) -> Result<(), S::Error> {
         let created = self.operation.merging.clears_expired;
         let trace = Superseded {
             dot: self.entry.version_dot(),
@@ -341,9 +352,10 @@ impl EntryWrite<'_> {
             digest: None,
             by: self.entry.version_dot(),
         };
+        state.put_history(at, &mut slot, &trace)?;
         slot.note_history(&trace);
-        state.put_history(at, &trace);
         state.put_slot(at, slot);
+        Ok(())
     }
 
     fn mark<S: WriteState>(

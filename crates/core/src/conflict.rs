@@ -74,13 +74,14 @@ pub fn record<S: WriteState>(
             fresh += encounter(state, Side::of(sibling), &mut sibling.conflict)?;
         }
     }
-    for &end in &slot.history {
+    for position in 0..slot.history.len() {
+        let end = slot.history[position];
         let unseen_from = seen.dependencies.get(end.last.replica) + 1;
         let mut found = match comparison.with_class(end.class) {
             Agreement::Always => continue,
             _ if end.last.seq < unseen_from => Vec::new(),
-            Agreement::Never => unseen_history(state, at, end, origin, unseen_from)?,
-            Agreement::IfEqual => comparison.unequal_history(state, at, end, unseen_from)?,
+            Agreement::Never => unseen_history(state, at, slot, end, origin, unseen_from)?,
+            Agreement::IfEqual => comparison.unequal_history(state, at, slot, end, unseen_from)?,
         };
         let passed_over = passed_over_history(state, at, slot, end, seen)?.into_iter();
         found.extend(passed_over.filter(|past| !comparison.agrees_with_past(past)));
@@ -88,7 +89,7 @@ pub fn record<S: WriteState>(
             let before = past.conflict.clone();
             fresh += encounter(state, Side::of_superseded(&past), &mut past.conflict)?;
             if past.conflict != before {
-                state.put_history(at, &past);
+                state.put_history(at, slot, &past)?;
             }
         }
     }
@@ -105,20 +106,21 @@ pub fn record<S: WriteState>(
 fn unseen_history<S: ReadState>(
     state: &S,
     at: &SlotName,
+    slot: &Slot,
     end: HistoryEnd,
     arriving: ReplicaId,
     unseen_from: u64,
 ) -> Result<Vec<Superseded>, S::Error> {
-    let (origin, unseen) = (end.last.replica, (unseen_from, u64::MAX));
+    let unseen = (unseen_from, u64::MAX);
     let mut found: Vec<Superseded> = Vec::new();
-    state.history(at, end.class, origin, unseen, true, &mut |past| {
+    state.history(at, slot, end, unseen, true, &mut |past| {
         let met = past.conflict.met.contains(&arriving);
         if !met {
             found.push(past);
         }
         !met
     })?;
-    state.history(at, end.class, origin, unseen, false, &mut |past| {
+    state.history(at, slot, end, unseen, false, &mut |past| {
         if found.iter().all(|f| f.dot != past.dot) {
             found.push(past);
         }
@@ -136,15 +138,14 @@ fn passed_over_history<S: ReadState>(
     end: HistoryEnd,
     seen: Seen<'_>,
 ) -> Result<Vec<Superseded>, S::Error> {
-    let HistoryEnd { class, first, last } = end;
-    let origin = last.replica;
+    let origin = end.last.replica;
     let mut found = Vec::new();
     if seen.is_narrowed() && seen.context.get(origin) < seen.dependencies.get(origin) {
-        let from = first.max(seen.context.get(origin) + 1);
+        let from = end.first.max(seen.context.get(origin) + 1);
         let between = (from, seen.dependencies.get(origin));
         let mut candidates = Vec::new();
         if between.0 <= between.1 {
-            state.history(at, class, origin, between, false, &mut |past| {
+            state.history(at, slot, end, between, false, &mut |past| {
                 // Replaced by something that the writer's region had: it no longer stood there.
                 if !seen.dependencies.covers(past.by) {
                     candidates.push(past);
@@ -203,7 +204,7 @@ fn dots_within<S: ReadState>(
             continue;
         }
         let all = (end.first, last);
-        state.history(at, end.class, end.last.replica, all, true, &mut |past| {
+        state.history(at, slot, *end, all, true, &mut |past| {
             dots.push(past.dot);
             true
         })?;

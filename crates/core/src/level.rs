@@ -103,6 +103,8 @@ impl Level {
     pub const COUNTER_GC: Level = Level::TENTH;
     /// Anti-entropy compares many chunks in one request.
     pub const SPAN_DIGESTS: Level = Level::TENTH;
+    /// A short history is stored in its slot's record.
+    pub const INLINE_HISTORY: Level = Level::TENTH;
     /// Mixed keys can be streams.
     pub const STREAMS: Level = Level::TENTH;
     /// Repeated inserts at one place of a list do not exhaust its positions.

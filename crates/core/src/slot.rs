@@ -2,6 +2,8 @@
 //!
 //! Every policy is a view of this set ([`crate::view`]); changing a policy changes no slot.
 
+use bytes::Bytes;
+
 use crate::content::{Class, Content, Value};
 use crate::counter::Counter;
 use crate::deleted_fields::least_deleted;
@@ -101,6 +103,8 @@ pub struct Slot {
     pub siblings: Vec<Version>,
     /// Where the history of superseded versions begins and ends, by class and origin.
     pub history: Vec<HistoryEnd>,
+    /// The superseded versions, if the store keeps them here. Only the store knows their encoding.
+    pub inline_history: Bytes,
     /// The sums of a counter; empty for every other type.
     pub counter: Counter,
     /// At the root of a Document: covers the swept tombstones of its fields. In a counter's slot: covers the resets, from level 10 on.

@@ -4,10 +4,10 @@
 use crate::apply::EntryWrite;
 use crate::content::Class;
 use crate::entry::{Entry, Operation, SlotWrite};
-use crate::ids::{CollectionName, Dot, Key, ReplicaId};
+use crate::ids::{CollectionName, Dot, Key};
 use crate::path::Path;
 use crate::provenance::Precedence;
-use crate::slot::{Partner, Slot, Superseded};
+use crate::slot::{HistoryEnd, Partner, Slot, Superseded};
 use crate::version_vector::VersionVector;
 
 /// Fewer slots are not worth a call of [`WriteState::insert_in_bulk`].
@@ -156,7 +156,7 @@ pub trait ReadState {
         Ok(found)
     }
 
-    /// Superseded versions of one slot, class and origin with a sequence in `seqs` (from, to inclusive; never
+    /// Superseded versions of one slot, with the class and origin of `end` and a sequence in `seqs` (from, to inclusive; never
     /// an empty range), ascending or descending, until `visit` answers `false`.
     ///
     /// # Errors
@@ -164,8 +164,8 @@ pub trait ReadState {
     fn history(
         &self,
         at: &SlotName,
-        class: Class,
-        origin: ReplicaId,
+        slot: &Slot,
+        end: HistoryEnd,
         seqs: (u64, u64),
         descending: bool,
         visit: &mut dyn FnMut(Superseded) -> bool,
@@ -232,8 +232,17 @@ pub trait WriteState: ReadState {
     /// Stores a slot; an empty one is removed.
     fn put_slot(&mut self, at: &SlotName, slot: Slot);
 
-    /// Stores a superseded version.
-    fn put_history(&mut self, at: &SlotName, version: &Superseded);
+    /// Stores a superseded version, possibly in `slot`, which the caller must then store. A new version must be stored before
+    /// [`Slot::note_history`].
+    ///
+    /// # Errors
+    /// When the storage fails.
+    fn put_history(
+        &mut self,
+        at: &SlotName,
+        slot: &mut Slot,
+        version: &Superseded,
+    ) -> Result<(), Self::Error>;
 
     /// Stores a ledger row; `fresh` says that it was not there before, or lacked its value.
     fn put_ledger_row(&mut self, id: ConflictId, row: &LedgerRow, fresh: bool);

@@ -16,15 +16,14 @@ use std::sync::Arc;
 use crate::records::drops;
 use atoll_core::Operation;
 use atoll_core::apply::EntryWrite;
-use atoll_core::content::Class;
 use atoll_core::counter::Counter;
 use atoll_core::drops::Drops;
 use atoll_core::revisions::Database;
 use atoll_core::revisions::keys::{self, Kind};
-use atoll_core::slot::{ConflictMark, Superseded, Version};
+use atoll_core::slot::{ConflictMark, HistoryEnd, Superseded, Version};
 use atoll_core::state::{ConflictId, LedgerRow, ReadState, SlotName, WriteState};
 use atoll_core::wire::{self, pb};
-use atoll_core::{Dot, Entry, Path, ReplicaId, Slot, VersionVector};
+use atoll_core::{Dot, Entry, Path, Slot, VersionVector};
 
 use crate::engine::{Family, Read};
 use crate::error::StoreError;
@@ -373,8 +372,8 @@ impl ReadState for Excerpt {
     fn history(
         &self,
         _: &SlotName,
-        _: Class,
-        _: ReplicaId,
+        _: &Slot,
+        _: HistoryEnd,
         _: (u64, u64),
         _: bool,
         _: &mut dyn FnMut(Superseded) -> bool,
@@ -400,7 +399,14 @@ impl WriteState for Excerpt {
         self.slots.insert(slot_key::encode(at).into(), slot);
     }
 
-    fn put_history(&mut self, _: &SlotName, _: &Superseded) {}
+    fn put_history(
+        &mut self,
+        _: &SlotName,
+        _: &mut Slot,
+        _: &Superseded,
+    ) -> Result<(), Infallible> {
+        Ok(())
+    }
 
     fn put_ledger_row(&mut self, _: ConflictId, _: &LedgerRow, _: bool) {}
 

@@ -20,6 +20,7 @@ use crate::error::StoreError;
 use crate::records::applied::{self, Applied};
 use crate::records::arrival;
 use crate::records::identity::{self, Identity};
+use crate::records::inline_history;
 use crate::records::recovery::{self, Recovery};
 use crate::records::retained::{self, Retained};
 use crate::transaction::{Changes, ITEM_BYTES, Limits, Transaction};
@@ -67,6 +68,7 @@ pub struct Region {
     retained: Arc<Retained>,
     recovery: Arc<Recovery>,
     is_alone: bool,
+    inline_history_max: usize,
     limits: Limits,
     bulk_deletes_min: usize,
     hot: HotRecords,
@@ -156,6 +158,7 @@ impl Region {
             applied,
             catalog: Arc::new(catalog),
             is_alone: true,
+            inline_history_max: inline_history::BYTES_MAX,
             limits: Limits::DEFAULT,
             bulk_deletes_min: BULK_DELETES_MIN,
             hot: HotRecords::default(),
@@ -169,6 +172,7 @@ impl Region {
     pub fn reload(&mut self) -> Result<(), StoreError> {
         if let Some(region) = Region::open(Arc::clone(&self.engine))? {
             *self = Region {
+                inline_history_max: self.inline_history_max,
                 limits: self.limits,
                 bulk_deletes_min: self.bulk_deletes_min,
                 ..region
@@ -196,6 +200,11 @@ impl Region {
     /// For tests: sets the number of elements from which a key counts as large. All nodes of a region need the same number.
     pub fn set_bulk_deletes_min(&mut self, elements: usize) {
         self.bulk_deletes_min = elements.max(1);
+    }
+
+    /// For tests: sets the bytes of history that a slot may hold. All nodes of a region need the same number.
+    pub fn set_inline_history_max(&mut self, bytes: usize) {
+        self.inline_history_max = bytes;
     }
 
     /// Whose state it is.
@@ -426,6 +435,9 @@ impl<'a> Work<'a> {
         work.tx.damage().is_tolerated = region.is_alone;
         if work.catalog.level >= Level::SEVENTH {
             work.tx.add_checksums();
+        }
+        if work.catalog.level >= Level::INLINE_HISTORY {
+            work.tx.inline_history_max = region.inline_history_max;
         }
         work
     }

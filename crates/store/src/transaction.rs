@@ -35,16 +35,16 @@ use std::sync::Arc;
 
 use atoll_core::apply::EntryWrite;
 use atoll_core::conflict;
-use atoll_core::content::{Class, Content};
+use atoll_core::content::Content;
 use atoll_core::drops::Drops;
 use atoll_core::expiry::Expires;
 use atoll_core::lifetime::Outlived;
-use atoll_core::slot::Superseded;
+use atoll_core::slot::{HistoryEnd, Superseded};
 use atoll_core::state::{
     BULK_DELETES_MIN, ConflictId, LedgerRow, ReadState, SlotName, SlotPage, WriteState,
 };
 use atoll_core::types::mixed::hidden_increments;
-use atoll_core::{Dot, Entry, Path, ReplicaId, Slot, Timestamp, VersionVector};
+use atoll_core::{Dot, Entry, Path, Slot, Timestamp, VersionVector};
 
 pub(crate) use self::due::{Horizon, Look};
 pub(crate) use self::idempotency::{KEYS_A_CALL, Retention};
@@ -58,7 +58,7 @@ use crate::catalog::Catalog;
 use crate::engine::{Batch, Direction, Family, Read, flow};
 use crate::error::StoreError;
 use crate::records::ledger_row::{self, KeptRow};
-use crate::records::{slot_key, superseded};
+use crate::records::{inline_history, slot_key, superseded};
 
 /// The changes of one group.
 pub(crate) struct Transaction<'a> {
@@ -76,6 +76,8 @@ pub(crate) struct Transaction<'a> {
     /// The entries before the current one. `None` while the region drafts an entry, which depends on them all.
     pub(crate) applied: Option<VersionVector>,
     pub(crate) bulk_deletes_min: usize,
+    /// The bytes of history that a slot may hold. 0 before level 10.
+    pub(crate) inline_history_max: usize,
     /// Set once the entry at hand has spilled.
     before_entry: Option<spill::Mark>,
     /// The leader's clock when it proposed: when new ledger rows were seen here.
@@ -138,6 +140,7 @@ impl<'a> Transaction<'a> {
             drops: Arc::default(),
             applied: None,
             bulk_deletes_min: BULK_DELETES_MIN,
+            inline_history_max: 0,
             before_entry: None,
             now_ms,
             slots: RefCell::default(),
@@ -382,12 +385,16 @@ impl<'a> Transaction<'a> {
     fn history_of(
         &self,
         slot_key: &[u8],
-        class: Class,
-        origin: ReplicaId,
+        inline: &Bytes,
+        end: HistoryEnd,
         seqs: (u64, u64),
         descending: bool,
         visit: &mut dyn FnMut(Superseded) -> bool,
     ) -> Result<(), StoreError> {
+        if !inline.is_empty() {
+            return Ok(inline_history::scan(inline, end, seqs, descending, visit)?);
+        }
+        let (class, origin) = (end.class, end.last.replica);
         let from = superseded::key(slot_key, class, Dot::new(origin, seqs.0));
         let to = superseded::key(slot_key, class, Dot::new(origin, seqs.1));
         if from > to {
@@ -537,16 +544,16 @@ impl ReadState for Transaction<'_> {
     fn history(
         &self,
         at: &SlotName,
-        class: Class,
-        origin: ReplicaId,
+        slot: &Slot,
+        end: HistoryEnd,
         seqs: (u64, u64),
         descending: bool,
         visit: &mut dyn FnMut(Superseded) -> bool,
     ) -> Result<(), StoreError> {
         self.history_of(
             &slot_key::encode(at),
-            class,
-            origin,
+            &slot.inline_history,
+            end,
             seqs,
             descending,
             visit,
@@ -603,27 +610,38 @@ impl WriteState for Transaction<'_> {
             .push(Undo::Slot(self.slots.get_mut().put(at, slot)));
     }
 
-    fn put_history(&mut self, at: &SlotName, version: &Superseded) {
-        let slot_key = slot_key::encode(at);
-        let key = superseded::key(&slot_key, version.class, version.dot);
-        if version.conflict.partner.is_some() {
+    fn put_history(
+        &mut self,
+        at: &SlotName,
+        slot: &mut Slot,
+        version: &Superseded,
+    ) -> Result<(), StoreError> {
+        if let Some(partner) = version.conflict.partner {
+            let slot_key = slot_key::encode(at);
+            let is_new = if slot.inline_history.is_empty() {
+                let key = superseded::key(&slot_key, version.class, version.dot);
+                !self.history.contains_key(&key) && self.base.get(Family::History, &key)?.is_none()
+            } else {
+                !inline_history::contains(&slot.inline_history, version)
+            };
+            // A version enters history once, when it is replaced; later changes are of its marks.
+            if is_new {
+                self.replaced.push(ReplacedVersion {
+                    row: conflict::conflict_id(at, version.dot, partner.dot),
+                    by: version.by,
+                    hash: conflict::conflict_id(at, version.dot, version.by),
+                    partner_hash: conflict::conflict_id(at, partner.dot, version.by),
+                });
+            }
             self.due.contested.insert(slot_key);
         }
-        let before = self.history.insert(key.clone(), Some(version.clone()));
-        // A version enters history once, when it is replaced; later changes are of its marks.
-        if let Some(partner) = version.conflict.partner
-            && before.is_none()
-            && matches!(self.base.get(Family::History, &key), Ok(None))
-        {
-            self.replaced.push(ReplacedVersion {
-                row: conflict::conflict_id(at, version.dot, partner.dot),
-                by: version.by,
-                hash: conflict::conflict_id(at, version.dot, version.by),
-                partner_hash: conflict::conflict_id(at, partner.dot, version.by),
-            });
+        for record in inline_history::put(slot, version, self.inline_history_max)? {
+            let key = superseded::key(&slot_key::encode(at), record.class, record.dot);
+            let before = self.history.insert(key.clone(), Some(record));
+            self.record_bytes += 2 * key.len();
+            self.undo.push(Undo::History(key, before.map(Box::new)));
         }
-        self.record_bytes += 2 * key.len();
-        self.undo.push(Undo::History(key, before.map(Box::new)));
+        Ok(())
     }
 
     fn put_ledger_row(&mut self, id: ConflictId, row: &LedgerRow, fresh: bool) {

@@ -65,6 +65,7 @@ impl EntryWrite<'_> {
         self.change_below(state, at, |_, below, slot| {
             slot.siblings
                 .retain(|version| !self.drops(&below.path, version));
+            Ok(())
         })
     }
 

@@ -114,12 +114,13 @@ impl<'a> Comparison<'a> {
         &self,
         state: &mut S,
         at: &SlotName,
+        slot: &mut Slot,
         end: HistoryEnd,
         unseen_from: u64,
     ) -> Result<Vec<Superseded>, S::Error> {
-        let (origin, unseen) = (end.last.replica, (unseen_from, u64::MAX));
+        let unseen = (unseen_from, u64::MAX);
         let mut found = Vec::new();
-        state.history(at, end.class, origin, unseen, true, &mut |mut past| {
+        state.history(at, slot, end, unseen, true, &mut |mut past| {
             if self.digest() != self.digest_by_number() {
                 // It may have stood for this very creation.
                 past.conflict
@@ -135,10 +136,10 @@ impl<'a> Comparison<'a> {
             is_news
         })?;
         for past in &found {
-            state.put_history(at, past);
+            state.put_history(at, slot, past)?;
         }
         found.retain(|past| !self.agrees_with_past(past));
-        if let Some(first) = self.first_unequal(state, at, end, unseen_from)?
+        if let Some(first) = self.first_unequal(state, at, slot, end, unseen_from)?
             && found.last().is_none_or(|least| least.dot != first.dot)
         {
             found.push(first);
@@ -152,6 +153,7 @@ impl<'a> Comparison<'a> {
         &self,
         state: &mut S,
         at: &SlotName,
+        slot: &mut Slot,
         end: HistoryEnd,
         mut from: u64,
     ) -> Result<Option<Superseded>, S::Error> {
@@ -159,7 +161,7 @@ impl<'a> Comparison<'a> {
         let (mut run, mut unequal) = (Vec::new(), None);
         while from <= end.last.seq {
             let seqs = (from, end.last.seq);
-            state.history(at, end.class, end.last.replica, seqs, false, &mut |past| {
+            state.history(at, slot, end, seqs, false, &mut |past| {
                 unequal = Some(past);
                 false
             })?;
@@ -171,7 +173,7 @@ impl<'a> Comparison<'a> {
         }
         for mut past in run.into_iter().filter(|past| run_end(past) < from - 1) {
             past.conflict.equal_until = from - 1;
-            state.put_history(at, &past);
+            state.put_history(at, slot, &past)?;
         }
         Ok(unequal)
     }

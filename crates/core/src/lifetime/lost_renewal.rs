@@ -136,7 +136,7 @@ impl Discarded {
                 end.last.seq,
             );
             let mut count = 0_usize;
-            state.history(&root, end.class, origin, unseen, false, &mut |trace| {
+            state.history(&root, &marks, *end, unseen, false, &mut |trace| {
                 found = outlasts(lifetime, write.expires, &trace).then_some(trace);
                 count += 1;
                 found.is_none() && count < REMOVALS_MAX

@@ -279,6 +279,7 @@ pub(crate) fn slots() -> impl Strategy<Value = Slot> {
     )
         .prop_map(|(siblings, history, contributions, discounts)| Slot {
             swept: VersionVector::new(),
+            inline_history: Bytes::new(),
             is_due: false,
             siblings,
             history,

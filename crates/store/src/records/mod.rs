@@ -20,6 +20,7 @@ pub mod forgotten;
 pub mod idempotency;
 pub mod identity;
 pub mod index;
+pub mod inline_history;
 pub mod ledger_row;
 pub mod ledger_values;
 pub mod level;

@@ -44,6 +44,7 @@ fn to_pb(slot: &Slot) -> SlotPb {
     let Slot {
         siblings,
         history,
+        inline_history,
         counter,
         swept,
         is_due,
@@ -68,6 +69,7 @@ fn to_pb(slot: &Slot) -> SlotPb {
         discounts: counter.discounts.iter().map(discount_to_pb).collect(),
         swept: (!swept.is_empty()).then(|| swept.into()),
         is_due: *is_due,
+        inline_history: inline_history.clone(),
     }
 }
 
@@ -98,10 +100,14 @@ pub fn decode_or_mark(bytes: Bytes) -> Result<Slot, BadRecord> {
     if check(&bytes).is_ok() {
         return slot;
     }
-    Ok(Slot {
-        is_damaged: true,
-        ..slot.unwrap_or_default()
-    })
+    let mut slot = slot.unwrap_or_default();
+    slot.is_damaged = true;
+    // A repair keeps the history, and would give corrupt versions a valid checksum.
+    if !super::inline_history::is_intact(&slot.inline_history) {
+        slot.inline_history = Bytes::new();
+        slot.history.clear();
+    }
+    Ok(slot)
 }
 
 /// Refuses a record that has a checksum and does not fit it.
@@ -127,6 +133,7 @@ fn from_pb(slot: SlotPb) -> Result<Slot, BadRecord> {
     Ok(Slot {
         siblings: read_all(slot.siblings, version_from_pb)?,
         history: history?,
+        inline_history: slot.inline_history,
         swept: slot
             .swept
             .map(|swept| super::vector(KIND, swept))
@@ -363,6 +370,8 @@ struct SlotPb {
     swept: Option<pb::Vector>,
     #[prost(bool, tag = "6")]
     is_due: bool,
+    #[prost(bytes = "bytes", tag = "7")]
+    inline_history: Bytes,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -14,8 +14,8 @@ use super::{BadRecord, damaged, number};
 use crate::engine::{Batch, Family};
 
 const KIND: &str = "history";
-/// Bytes after the slot's key: two zeros, class, replica id, sequence.
-const SUFFIX_BYTES: usize = 2 + 1 + 8 + 8;
+/// The end of a key: class, replica id, sequence.
+pub(super) const ID_BYTES: usize = 1 + 8 + 8;
 
 /// The key of a superseded version of the slot whose key is `slot_key`.
 #[must_use]
@@ -28,7 +28,7 @@ pub fn key(slot_key: &[u8], class: Class, dot: Dot) -> Vec<u8> {
 /// The prefix of one slot's superseded versions of one class and origin.
 #[must_use]
 pub fn origin_prefix(slot_key: &[u8], class: Class, origin: ReplicaId) -> Vec<u8> {
-    let mut out = Vec::with_capacity(slot_key.len() + SUFFIX_BYTES);
+    let mut out = Vec::with_capacity(slot_key.len() + 2 + ID_BYTES);
     out.extend_from_slice(slot_key);
     out.extend_from_slice(&[0, 0, class.ordinal()]);
     out.extend_from_slice(&origin.0.to_be_bytes());
@@ -74,16 +74,16 @@ pub(crate) fn write(key: &[u8], version: Option<&Superseded>, batch: &mut Batch)
 pub fn decode(key: &[u8], value: Bytes) -> Result<Superseded, BadRecord> {
     let at = key
         .len()
-        .checked_sub(SUFFIX_BYTES)
+        .checked_sub(ID_BYTES)
         .ok_or_else(|| damaged(KIND, "its key is too short"))?;
     let record: SupersededPb = super::decode(KIND, value)?;
     Ok(Superseded {
         dot: Dot::new(
-            ReplicaId(number(KIND, key, at + 3)?),
-            number(KIND, key, at + 11)?,
+            ReplicaId(number(KIND, key, at + 1)?),
+            number(KIND, key, at + 9)?,
         ),
         time: Timestamp(record.time),
-        class: class(KIND, key[at + 2].into())?,
+        class: class(KIND, key[at].into())?,
         creates: record.creates,
         conflict: mark_from_pb(record.mark),
         provenance: provenance::from_pb(KIND, record.provenance)?,

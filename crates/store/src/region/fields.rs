@@ -35,7 +35,7 @@ pub(super) struct Watched {
 enum Before {
     Holder(Vec<Held>),
     /// The key as a reference has it, and its root.
-    Target(Scalar, Slot),
+    Target(Scalar, Box<Slot>),
 }
 
 /// Whose entry it is.
@@ -85,7 +85,7 @@ impl Work<'_> {
                     && let Some(value) = Scalar::new(key.as_str().into())
                 {
                     let root = self.tx.target(index, &value)?;
-                    watch(Before::Target(value, root));
+                    watch(Before::Target(value, Box::new(root)));
                 }
             }
         }

@@ -165,6 +165,9 @@ impl Work<'_> {
             if entry.level >= Level::SEVENTH {
                 self.tx.add_checksums();
             }
+            if entry.level >= Level::INLINE_HISTORY {
+                self.tx.inline_history_max = self.region.inline_history_max;
+            }
             if self.catalog.level < Level::COUNTER_GC && entry.level >= Level::COUNTER_GC {
                 self.begin_counter_scan(*dot);
             }

@@ -109,6 +109,7 @@ fn mended(stored: Slot, mut right: Slot) -> Slot {
     right.swept.merge(&stored.swept);
     Slot {
         history: stored.history,
+        inline_history: stored.inline_history,
         is_due: stored.is_due,
         is_damaged: false,
         ..right

@@ -119,6 +119,7 @@ impl Transaction<'_> {
         } else {
             Look::Remains
         };
+        let inline = slot.inline_history.clone();
         for end in slot.history.clone() {
             if superseded::key(&key, end.class, end.last) <= *after {
                 continue;
@@ -132,8 +133,8 @@ impl Transaction<'_> {
             let mut versions = Vec::new();
             self.history_of(
                 &key,
-                end.class,
-                origin,
+                &inline,
+                end,
                 (from.max(end.first), end.last.seq),
                 false,
                 &mut |version| {

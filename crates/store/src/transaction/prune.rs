@@ -19,7 +19,7 @@ use atoll_core::{Dot, Entry, Slot, SlotWrite, VersionVector};
 use super::Transaction;
 use super::slots::{self, Overwritten, UNPRUNED};
 use crate::error::StoreError;
-use crate::records::{ledger_row, slot_key, superseded};
+use crate::records::{inline_history, ledger_row, slot_key, superseded};
 
 /// Versions of one class and origin looked at for each time that the slot was written.
 const LOOK_AT: usize = 4;
@@ -90,9 +90,33 @@ impl Transaction<'_> {
         if !stable.is_empty() {
             pruned = self.prune_slot(&at, key, LOOK_AT * times, stable)?;
         }
-        due_at.map_or(Ok(()), |arrival| {
-            self.note_remains(&at, key, pruned.oldest_left, arrival)
-        })
+        if let Some(arrival) = due_at {
+            self.note_remains(&at, key, pruned.oldest_left, arrival)?;
+        }
+        self.move_inline(&at, key)
+    }
+
+    /// Moves a slot's only history record into the slot. An overwrite always leaves one version, so a slot of an earlier level, or
+    /// one that was hot once, would otherwise use records forever.
+    fn move_inline(&mut self, at: &SlotName, key: &[u8]) -> Result<(), StoreError> {
+        let slot = self.slots.get_mut().get(&self.base, at)?;
+        let [end] = slot.history[..] else {
+            return Ok(());
+        };
+        if self.inline_history_max == 0
+            || !slot.inline_history.is_empty()
+            || end.first != end.last.seq
+        {
+            return Ok(());
+        }
+        let record = superseded::key(key, end.class, end.last);
+        if let Some(version) = self.version_in_history(&record)?
+            && let Some(list) = inline_history::with(&[], &version, self.inline_history_max)
+        {
+            self.slots.get_mut().get_mut(&self.base, at)?.inline_history = list;
+            self.history.insert(record, None);
+        }
+        Ok(())
     }
 
     pub(super) fn prune_slot(
@@ -104,7 +128,8 @@ impl Transaction<'_> {
     ) -> Result<Pruned, StoreError> {
         let mut pruned = Pruned::default();
         let slot = self.slots.get_mut().get(&self.base, at)?;
-        let (ends, is_hot) = (slot.history.clone(), slot.is_due);
+        let (ends, inline) = (slot.history.clone(), slot.inline_history.clone());
+        let is_hot = slot.is_due && inline.is_empty();
         if ends
             .iter()
             .all(|end| end.first > stable.get(end.last.replica))
@@ -129,7 +154,7 @@ impl Transaction<'_> {
                 oldest.push([first].into());
                 continue;
             }
-            self.history_of(key, end.class, end.last.replica, all, false, &mut |v| {
+            self.history_of(key, &inline, *end, all, false, &mut |v| {
                 let may_go = is_stable(&v);
                 list.push_back(v);
                 may_go && list.len() < look_at
@@ -165,9 +190,13 @@ impl Transaction<'_> {
             if tell {
                 self.tell_below(at, &version, stable)?;
             }
-            self.history
-                .insert(superseded::key(key, version.class, version.dot), None);
             let slot = self.slots.get_mut().get_mut(&self.base, at)?;
+            if inline.is_empty() {
+                self.history
+                    .insert(superseded::key(key, version.class, version.dot), None);
+            } else {
+                slot.inline_history = inline_history::without(&slot.inline_history, &version);
+            }
             slot.history.retain(|end| !is_last(end));
             forget(slot, &version);
             pruned.versions += 1;
@@ -225,7 +254,7 @@ impl Transaction<'_> {
                 for end in &slot.history {
                     let mut cleared = Vec::new();
                     let seen = (end.first, context.get(end.last.replica));
-                    tx.history_of(&key, end.class, end.last.replica, seen, false, &mut |v| {
+                    tx.history_of(&key, &slot.inline_history, *end, seen, false, &mut |v| {
                         cleared.push(v);
                         true
                     })?;
@@ -233,8 +262,17 @@ impl Transaction<'_> {
                         tx.note_resolution(&below, &past, stable)?;
                         if !stable.covers(past.by) {
                             past.by = version.dot;
-                            let key = superseded::key(&key, past.class, past.dot);
-                            tx.history.insert(key, Some(past));
+                            // Before level 10, the slot's own record must not be rewritten.
+                            let records = if slot.inline_history.is_empty() {
+                                vec![past]
+                            } else {
+                                let current = tx.slots.get_mut().get_mut(&tx.base, &below)?;
+                                inline_history::put(current, &past, tx.inline_history_max)?
+                            };
+                            for record in records {
+                                let key = superseded::key(&key, record.class, record.dot);
+                                tx.history.insert(key, Some(record));
+                            }
                         }
                     }
                 }

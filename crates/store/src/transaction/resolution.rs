@@ -4,7 +4,8 @@
 //! Versions of one origin are ordered, and what their writers' region had applied only grows: the first one
 //! of an origin that can have seen both is found by halving.
 
-use atoll_core::content::Class;
+use bytes::Bytes;
+
 use atoll_core::slot::{HistoryEnd, Superseded};
 use atoll_core::state::{LedgerRow, ReadState, SlotName};
 use atoll_core::view::{self, Lens};
@@ -87,7 +88,7 @@ impl Transaction<'_> {
         let slot = self.slot(at)?;
         let key = slot_key::encode(at);
         for end in &slot.history {
-            let mut next = self.first_informed(&key, *end, row)?;
+            let mut next = self.first_informed(&key, &slot.inline_history, *end, row)?;
             while let Some(version) = next {
                 let write = (version.time, version.dot);
                 if first.is_some_and(|known| known <= write) {
@@ -96,7 +97,7 @@ impl Transaction<'_> {
                 if self.offer(row, write, first)? {
                     break;
                 }
-                next = self.next_version(&key, end.class, end.last, version.dot.seq + 1)?;
+                next = self.next_version(&key, &slot.inline_history, *end, version.dot.seq + 1)?;
             }
         }
         for sibling in &slot.siblings {
@@ -127,10 +128,11 @@ impl Transaction<'_> {
     fn first_informed(
         &self,
         slot_key: &[u8],
+        inline: &Bytes,
         end: HistoryEnd,
         row: &LedgerRow,
     ) -> Result<Option<Superseded>, StoreError> {
-        let HistoryEnd { class, first, last } = end;
+        let HistoryEnd { first, last, .. } = end;
         let (mut from, mut to) = (first, last.seq + 1);
         let knew_both = |entry: &Entry| {
             entry.dependencies.covers(row.first.dot) && entry.dependencies.covers(row.second.dot)
@@ -143,8 +145,8 @@ impl Transaction<'_> {
         let (mut oldest, mut left) = (Ok(None), SCANNED_MAX);
         self.history_of(
             slot_key,
-            class,
-            last.replica,
+            inline,
+            end,
             (first, last.seq),
             false,
             &mut |version| {
@@ -159,7 +161,7 @@ impl Transaction<'_> {
         let mut found = None;
         while from < to {
             let middle = from + (to - from) / 2;
-            let Some(version) = self.next_version(slot_key, class, last, middle)? else {
+            let Some(version) = self.next_version(slot_key, inline, end, middle)? else {
                 to = middle;
                 continue;
             };
@@ -177,14 +179,14 @@ impl Transaction<'_> {
     fn next_version(
         &self,
         slot_key: &[u8],
-        class: Class,
-        last: Dot,
+        inline: &Bytes,
+        end: HistoryEnd,
         from: u64,
     ) -> Result<Option<Superseded>, StoreError> {
         let mut next = None;
-        if from <= last.seq {
-            let seqs = (from, last.seq);
-            self.history_of(slot_key, class, last.replica, seqs, false, &mut |version| {
+        if from <= end.last.seq {
+            let seqs = (from, end.last.seq);
+            self.history_of(slot_key, inline, end, seqs, false, &mut |version| {
                 next = Some(version);
                 false
             })?;

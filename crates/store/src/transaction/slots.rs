@@ -388,7 +388,7 @@ fn decoded_bytes(slot: &Slot) -> usize {
         .siblings
         .iter()
         .map(|v| size_of_val(v) + v.content.value_bytes() + v.provenance.keeps.bytes());
-    versions.sum()
+    versions.sum::<usize>() + slot.inline_history.len()
 }
 
 fn stored(

@@ -241,12 +241,11 @@ impl<'a, S: ReadState> Edit<'a, S> {
         for end in &field.slot.history {
             let seqs = (end.first, context.get(end.last.replica));
             if seqs.0 <= seqs.1 {
-                let scan =
-                    state.history(&at, end.class, end.last.replica, seqs, true, &mut |past| {
-                        let stood = past.by == only.dot;
-                        read.extend(stood.then_some(past));
-                        stood
-                    });
+                let scan = state.history(&at, &field.slot, *end, seqs, true, &mut |past| {
+                    let stood = past.by == only.dot;
+                    read.extend(stood.then_some(past));
+                    stood
+                });
                 scan.map_err(Failure::State)?;
             }
         }

@@ -6,7 +6,7 @@ use std::convert::Infallible;
 use std::rc::Rc;
 
 use atoll_core::content::Class;
-use atoll_core::slot::Superseded;
+use atoll_core::slot::{HistoryEnd, Superseded};
 use atoll_core::state::{ConflictId, LedgerRow, ReadState, SlotName, WriteState};
 use atoll_core::{CollectionName, Dot, Entry, Key, Path, ReplicaId, Slot, VersionVector};
 
@@ -69,6 +69,7 @@ impl Memory {
 fn same_slot(((name, a), (other_name, b)): ((&SlotName, &Slot), (&SlotName, &Slot))) -> bool {
     let Slot {
         swept: _,
+        inline_history: _,
         is_due: _,
         is_damaged: _,
         siblings,
@@ -135,13 +136,13 @@ impl ReadState for Memory {
     fn history(
         &self,
         at: &SlotName,
-        class: Class,
-        origin: ReplicaId,
+        _: &Slot,
+        end: HistoryEnd,
         seqs: (u64, u64),
         descending: bool,
         visit: &mut dyn FnMut(Superseded) -> bool,
     ) -> Result<(), Infallible> {
-        let name = |seq| (at.clone(), class, origin, seq);
+        let name = |seq| (at.clone(), end.class, end.last.replica, seq);
         let mut found = self.history.range(name(seqs.0)..=name(seqs.1));
         let next = || {
             if descending {
@@ -178,7 +179,12 @@ impl WriteState for Memory {
         }
     }
 
-    fn put_history(&mut self, at: &SlotName, version: &Superseded) {
+    fn put_history(
+        &mut self,
+        at: &SlotName,
+        _: &mut Slot,
+        version: &Superseded,
+    ) -> Result<(), Infallible> {
         self.touch();
         let name = (
             at.clone(),
@@ -187,6 +193,7 @@ impl WriteState for Memory {
             version.dot.seq,
         );
         self.history.insert(name, version.clone());
+        Ok(())
     }
 
     fn put_ledger_row(&mut self, id: ConflictId, row: &LedgerRow, fresh: bool) {

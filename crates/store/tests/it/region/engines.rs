@@ -113,6 +113,11 @@ impl Seat {
         self.region.as_mut().unwrap().set_bulk_deletes_min(elements);
     }
 
+    /// Until it restarts.
+    pub(crate) fn set_inline_history_max(&mut self, bytes: usize) {
+        self.region.as_mut().unwrap().set_inline_history_max(bytes);
+    }
+
     /// Ends in order and starts again.
     pub(crate) fn restart(&mut self) {
         self.region = None;

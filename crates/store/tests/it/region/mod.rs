@@ -27,6 +27,7 @@ mod grouping;
 mod history;
 mod hot_key;
 mod idempotency;
+mod inline_history;
 mod large;
 mod level_eight;
 mod level_nine;

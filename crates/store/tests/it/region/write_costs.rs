@@ -101,6 +101,13 @@ fn records_and_bytes_per_write() {
     insta::assert_snapshot!(table);
 }
 
+#[test]
+fn an_overwrite_needs_no_history_record() {
+    let changes = [Level::NINTH, Level::INLINE_HISTORY]
+        .map(|level| measure(level, 3, register).0.changes(Family::History));
+    assert_eq!(changes, [2 * KEYS, 0]);
+}
+
 /// Returns an engine that has counted the last round, and the bytes by which that round grew the stored data.
 fn measure(level: Level, rounds: u64, write: Write) -> (Arc<Counting>, f64) {
     let mut regions = Regions::announced(1);
