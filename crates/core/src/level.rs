@@ -95,6 +95,8 @@ impl Level {
     pub const BULK_DELETES: Level = Level::TENTH;
     /// A PATCH can append to a Mixed key.
     pub const MIXED_APPENDS: Level = Level::TENTH;
+    /// One record of the log's index covers consecutive entries of a command.
+    pub const LOG_RUNS: Level = Level::TENTH;
     /// Documents have the operation `merge`.
     pub const DOCUMENT_MERGES: Level = Level::TENTH;
     /// Operations accept the flag `oversized`.

@@ -34,6 +34,7 @@ mod level_nine;
 mod levels;
 mod lifetimes;
 mod log;
+mod log_runs;
 mod members;
 mod mixed;
 mod pages;
