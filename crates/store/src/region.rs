@@ -159,7 +159,11 @@ impl Region {
             applied,
             catalog: Arc::new(catalog),
             is_alone: true,
-            inline_history_max: inline_history::BYTES_MAX,
+            inline_history_max: if *crate::records::switches::INLINE_HISTORY {
+                inline_history::BYTES_MAX
+            } else {
+                0
+            },
             limits: Limits::DEFAULT,
             bulk_deletes_min: BULK_DELETES_MIN,
             hot: HotRecords::default(),
