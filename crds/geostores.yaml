@@ -1252,7 +1252,7 @@ spec:
                               pattern: ^[0-9]+(\.[0-9]{1,9})?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$
                               type: string
                             cacheSize:
-                              description: Size of the block cache, including indexes and filters.
+                              description: Size of the read caches, including indexes and filters.
                               maxLength: 40
                               nullable: true
                               pattern: ^[0-9]+(\.[0-9]{1,9})?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$
@@ -2448,7 +2448,7 @@ spec:
                         pattern: ^[0-9]+(\.[0-9]{1,9})?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$
                         type: string
                       cacheSize:
-                        description: Size of the block cache, including indexes and filters.
+                        description: Size of the read caches, including indexes and filters.
                         maxLength: 40
                         nullable: true
                         pattern: ^[0-9]+(\.[0-9]{1,9})?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$

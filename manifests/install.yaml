@@ -1921,7 +1921,7 @@ spec:
                               pattern: ^[0-9]+(\.[0-9]{1,9})?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$
                               type: string
                             cacheSize:
-                              description: Size of the block cache, including indexes
+                              description: Size of the read caches, including indexes
                                 and filters.
                               maxLength: 40
                               nullable: true
@@ -3163,7 +3163,7 @@ spec:
                         pattern: ^[0-9]+(\.[0-9]{1,9})?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$
                         type: string
                       cacheSize:
-                        description: Size of the block cache, including indexes and
+                        description: Size of the read caches, including indexes and
                           filters.
                         maxLength: 40
                         nullable: true

@@ -205,7 +205,7 @@ NODES = Board("atoll-node", "Atoll: Node", "Requests, Raft, storage and resource
         Panel("Memory rejections", "Requests per second that are rejected for lack of memory.", "timeseries", "short", [(f"sum by (instance, pool) (rate(atoll_memory_rejections_total{{{N}}}[{WINDOW}]))", "{{instance}} {{pool}}")], 12),
     ]),
     Row("RocksDB and disk", [
-        Panel("RocksDB memory", "Memory used by write buffers, the block cache and table indexes.", "timeseries", "bytes", [(f"sum by (instance, kind) (atoll_rocksdb_memory_bytes{{{N}}})", "{{instance}} {{kind}}")], 8),
+        Panel("RocksDB memory", "Memory used by write buffers, the read caches and table indexes.", "timeseries", "bytes", [(f"sum by (instance, kind) (atoll_rocksdb_memory_bytes{{{N}}})", "{{instance}} {{kind}}")], 8),
         Panel("Data size", "Data size by column family.", "timeseries", "bytes", [(f"sum by (instance, family) (atoll_rocksdb_data_bytes{{{N}}})", "{{instance}} {{family}}")], 8),
         Panel("Compaction backlog", "Bytes waiting for compaction.", "timeseries", "bytes", [(f"sum by (instance) (atoll_rocksdb_compaction_pending_bytes{{{N}}})", "{{instance}}")], 8),
         Panel("Compactions and write stalls", "Running compactions. The stopped series is 1 during a write stall. The truncated series counts write-ahead log files that were truncated at startup.", "timeseries", "short", [(f"sum by (instance) (atoll_rocksdb_compactions{{{N}}})", "{{instance}} compactions"), (f"max by (instance) (atoll_rocksdb_writes_stopped{{{N}}})", "{{instance}} stopped"), (f"max by (instance) (atoll_rocksdb_wal_truncations{{{N}}})", "{{instance}} truncated")], 8),

@@ -248,7 +248,7 @@ pub const MEMORY_VARIABLE: &str = "ATOLL_MEMORY";
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct MemoryConfig {
-    /// Bytes of the block cache.
+    /// Bytes of the record cache and the block cache together.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cache_bytes: Option<usize>,
     /// Bytes of all write buffers.

@@ -124,6 +124,10 @@ impl Engine for Guarded<Arc<dyn Engine>> {
         self.health.guard(|| self.engine.commit_stage(stage))
     }
 
+    fn invalidate_cache(&self) {
+        self.engine.invalidate_cache();
+    }
+
     fn append(&self, batch: &Batch, sync: bool) -> Result<(), EngineError> {
         let append = || self.engine.append(batch, sync);
         // Callers time their syncs through `DiskHealth::sync`.

@@ -67,7 +67,7 @@ pub fn settings(config: &NodeConfig, plan: &Plan) -> Result<Settings, String> {
         "storage limits configured"
     );
     Ok(Settings {
-        memory: Memory::new(cache_bytes, buffer_bytes),
+        memory: Memory::new(cache_bytes - plan.record_cache_bytes(), buffer_bytes),
         background_jobs,
         open_files,
         ..Settings::default()

@@ -13,7 +13,7 @@ use atoll_api::manifest::RegionName;
 use atoll_client::NodeClient;
 use atoll_node_data::Data;
 use atoll_store::damage::{self, SetAside, Spare};
-use atoll_store::engine::{Engine, OpenError, RocksEngine};
+use atoll_store::engine::{Engine, OpenError, RocksEngine, cached};
 use atoll_store::{Region, StoreError};
 
 use crate::formation::{self, Entrances};
@@ -284,7 +284,8 @@ impl Node {
             .await
             .map_err(unusable)?;
         let disk = DiskHealth::new(surroundings.work);
-        let mut region = open_region(&config, guarded(engine, &disk))?;
+        let engine = cached(guarded(engine, &disk), memory.plan().record_cache_bytes());
+        let mut region = open_region(&config, engine)?;
         region.set_memory(memory.capacity(Pool::Apply));
         let identity = region.identity().clone();
         let engine = Arc::clone(region.engine());

@@ -15,7 +15,7 @@ use atoll_core::{CollectionSpec, Level, MemberState, ReplicaId, StoreId, view};
 
 use crate::catalog::{Catalog, by_name};
 use crate::command::{Command, Upkeep};
-use crate::engine::{Batch, Budgeted, Engine, EngineError, Family, HotRecords, Read};
+use crate::engine::{Batch, Budgeted, Engine, EngineError, Family, Read};
 use crate::error::StoreError;
 use crate::records::applied::{self, Applied};
 use crate::records::arrival;
@@ -71,7 +71,6 @@ pub struct Region {
     inline_history_max: usize,
     limits: Limits,
     bulk_deletes_min: usize,
-    hot: HotRecords,
 }
 
 /// A group being applied.
@@ -166,7 +165,6 @@ impl Region {
             },
             limits: Limits::DEFAULT,
             bulk_deletes_min: BULK_DELETES_MIN,
-            hot: HotRecords::default(),
         }))
     }
 
@@ -314,17 +312,10 @@ impl Region {
     }
 
     fn commit(&mut self, prepared: Prepared) -> Result<Group, StoreError> {
-        let committed = match prepared.changes {
-            Changes::Batch(batch) => {
-                self.hot.note(&batch);
-                self.engine.commit_owned(batch)
-            }
-            Changes::Stage(stage) => {
-                self.hot.forget();
-                self.engine.commit_stage(stage)
-            }
-        };
-        committed.inspect_err(|_| self.hot.forget())?;
+        match prepared.changes {
+            Changes::Batch(batch) => self.engine.commit_owned(batch)?,
+            Changes::Stage(stage) => self.engine.commit_stage(stage)?,
+        }
         self.applied = prepared.next;
         self.catalog = prepared.catalog;
         self.retained = prepared.retained;
@@ -339,12 +330,6 @@ impl Region {
         raft: Bytes,
         abandon: Abandon,
     ) -> Result<Prepared, StoreError> {
-        // Upkeep, such as a repair, is about what the disk has.
-        let hot = self.hot.over(read);
-        let is_upkeep = commands
-            .iter()
-            .any(|command| command.borrow().stands_alone());
-        let read: &dyn Read = if is_upkeep { read } else { &hot };
         let mut work = Work::new(self, read);
         if abandon == Abandon::OnLargeRepliesOrSpill {
             work.tx.limit(self.limits, None);

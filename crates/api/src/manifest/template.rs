@@ -166,7 +166,7 @@ pub enum ServiceType {
 #[cfg_attr(feature = "k8s", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct RocksdbTemplate {
-    /// Size of the block cache, including indexes and filters.
+    /// Size of the read caches, including indexes and filters.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cache_size: Option<ByteSize>,
     /// Total size of the write buffers.

@@ -74,7 +74,7 @@ pub struct Plan {
     pub total_bytes: usize,
     /// The size at which the process is killed, if there is one.
     pub limit_bytes: Option<usize>,
-    /// RocksDB's block cache.
+    /// The record cache and RocksDB's block cache together.
     pub cache_bytes: usize,
     /// RocksDB's write buffers.
     pub buffer_bytes: usize,
@@ -98,6 +98,11 @@ impl Plan {
             cache_bytes: least + spare / 3,
             buffer_bytes: BUFFER_BYTES_MAX.min(least + spare / 16),
         }
+    }
+
+    /// The record cache's part of `cache_bytes`. The block cache keeps most, because every miss needs its indexes and filters.
+    pub fn record_cache_bytes(&self) -> usize {
+        self.cache_bytes / 3
     }
 
     pub fn pool_bytes(&self, pool: Pool) -> usize {

@@ -155,7 +155,7 @@ fn register_storage(gauges: &Register<'_>) {
     gauges.counts(
         "atoll.rocksdb.memory",
         "By",
-        "RocksDB memory usage: write buffers, block cache and table indexes.",
+        "RocksDB memory usage: write buffers, read caches and table indexes.",
         |gauges, tell| {
             let storage = &gauges.machine.storage;
             let kinds = [

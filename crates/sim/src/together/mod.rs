@@ -266,7 +266,12 @@ impl World {
             equal("convergence", &rows(0)?, &rows(place)?)?;
         }
         self.store.report.conflicts += self.store.region(0).applied().ledger_rows;
-        self.store.check_any_grouping(self.dice.index(REGIONS))?;
+        let place = self.dice.index(REGIONS);
+        self.store.check_any_grouping(place)?;
+        // A second replay is expensive, so only the region that deletes ranges gets one.
+        if place == 1 {
+            self.store.check_without_cache(place)?;
+        }
         for workload in &mut self.workloads {
             workload.check_at_rest(&mut self.store)?;
         }

@@ -14,7 +14,7 @@ use atoll_core::{
     CollectionName, CollectionSpec, Dot, Entry, Level, ReplicaId, StoreId, Timestamp,
     VersionVector, expiry, types, wire,
 };
-use atoll_store::engine::{Direction, Family, MemoryEngine};
+use atoll_store::engine::{Direction, Family, MemoryEngine, cached};
 use atoll_store::{
     Command, Identity, Outcome, Region, Request, Upkeep, Written, compare, log, query,
 };
@@ -23,6 +23,8 @@ use crate::schedule::region_name;
 use crate::{Report, Trace, Violation};
 
 pub(super) const REGIONS: usize = 3;
+/// So small that items are evicted all the time.
+const CACHE_BYTES: usize = 16 << 10;
 
 pub(super) type Records = Vec<(Vec<u8>, Vec<u8>)>;
 
@@ -53,6 +55,8 @@ pub(super) struct Seat {
     /// Whether it got its state from another region.
     pub(super) has_copied: bool,
     commands: Vec<Command>,
+    /// Of each command.
+    outcomes: Vec<Outcome>,
 }
 
 /// A write of the majority.
@@ -68,7 +72,11 @@ struct Logged {
 
 impl Seat {
     pub(super) fn new(place: usize, replica: ReplicaId) -> Result<Seat, Violation> {
-        let engine = Arc::new(MemoryEngine::new());
+        Seat::with_cache(place, replica, CACHE_BYTES)
+    }
+
+    fn with_cache(place: usize, replica: ReplicaId, cache_bytes: usize) -> Result<Seat, Violation> {
+        let engine = cached(Arc::new(MemoryEngine::new()), cache_bytes);
         let identity = Identity {
             store: StoreId(1),
             region: region_name(place),
@@ -86,6 +94,7 @@ impl Seat {
             notices: Vec::new(),
             has_copied: false,
             commands: Vec::new(),
+            outcomes: Vec::new(),
         })
     }
 
@@ -294,6 +303,7 @@ impl Trio {
         }
         let seat = &mut self.seats[place];
         seat.commands.push(command);
+        seat.outcomes.push(group.outcomes[0].clone());
         seat.notices
             .extend(group.texts.into_iter().map(|(_, notice)| notice));
         self.now_ms += 1;
@@ -384,10 +394,10 @@ impl Trio {
         ))
     }
 
-    /// A follower that groups a region's commands otherwise, and spills all the time, ends with the same records.
+    /// A follower that groups a region's commands otherwise, has no cache, and spills all the time, ends with the same records.
     pub(super) fn check_any_grouping(&self, place: usize) -> Result<(), Violation> {
         let leader = &self.seats[place];
-        let mut follower = Seat::new(place, leader.region.identity().replica)?;
+        let mut follower = Seat::with_cache(place, leader.region.identity().replica, 0)?;
         let commands = leader
             .commands
             .iter()
@@ -407,6 +417,29 @@ impl Trio {
                     &follower.records(family, b"")?,
                 )
             })
+    }
+
+    /// A replica without a cache has the same outcomes, and reads the same for every key that was ever written.
+    pub(super) fn check_without_cache(&self, place: usize) -> Result<(), Violation> {
+        let leader = &self.seats[place];
+        let mut plain = Seat::with_cache(place, leader.region.identity().replica, 0)?.region;
+        for (command, outcome) in leader.commands.iter().zip(&leader.outcomes) {
+            let group = plain.apply(&[command], Bytes::new())?;
+            equal("cache", &group.outcomes[0], outcome)?;
+        }
+        // The keys that were written last are the most likely to be cached.
+        let newest_first = self.entries.iter().rev();
+        for operation in newest_first.flat_map(|logged| &logged.entry.operations) {
+            let (collection, key) = (&operation.collection, &operation.key);
+            for read in [query::root, query::slots] {
+                equal(
+                    "cache",
+                    &read(&**plain.engine(), collection, key)?,
+                    &read(&**leader.region.engine(), collection, key)?,
+                )?;
+            }
+        }
+        Ok(())
     }
 
     fn declared_without(&self, place: usize, specs: &[CollectionSpec]) -> Vec<CollectionSpec> {

@@ -13,9 +13,9 @@
 
 mod batch;
 mod budget;
+mod cache;
 #[cfg(test)]
 mod conformance;
-mod hot;
 mod memory;
 mod rocks;
 mod runs;
@@ -29,11 +29,11 @@ use std::{
 use atoll_core::Level;
 use bytes::Bytes;
 
-pub(crate) use self::hot::HotRecords;
 pub(crate) use self::stage::KeyRange;
 pub use self::{
     batch::{Batch, Change},
     budget::Budgeted,
+    cache::cached,
     memory::MemoryEngine,
     rocks::{Memory, RocksEngine, Settings},
     stage::Stage,
@@ -48,7 +48,7 @@ pub trait Read: Send + Sync {
     /// [`EngineError`] when the disk fails or holds something else than was written.
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError>;
 
-    /// As [`Read::get`], for a large value that is only passed on: it pushes nothing out of the cache.
+    /// As [`Read::get`], for a large value that is only passed on: it bypasses the record cache, and evicts no block.
     ///
     /// # Errors
     /// As [`Read::get`].
@@ -72,7 +72,7 @@ pub trait Read: Send + Sync {
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError>;
 
-    /// As a forward [`Read::scan`], for a walk over what is read once: it pushes nothing out of the cache.
+    /// As a forward [`Read::scan`], for a walk over what is read once: it bypasses the record cache, and evicts no block.
     ///
     /// # Errors
     /// As [`Read::scan`].
@@ -161,6 +161,9 @@ pub trait Engine: Read {
         stage.into_batch(&mut batch)?;
         self.commit_owned(batch)
     }
+
+    /// Empties the [record cache](cached), if there is one, so that later reads see the disk.
+    fn invalidate_cache(&self) {}
 
     /// Writes a batch to the Raft family at once or not at all, through the write-ahead log.
     ///
@@ -337,7 +340,7 @@ pub struct Disk {
 pub struct Figures {
     /// Bytes in memory that are not in files yet.
     pub buffered_bytes: u64,
-    /// Bytes of files that are kept in memory.
+    /// Bytes in the block cache and the record cache.
     pub cache_bytes: u64,
     /// Bytes in memory that tell where in files things are.
     pub index_bytes: u64,

@@ -18,6 +18,8 @@ impl Work<'_> {
         if !is_in_reach || self.recovery.is_under_way() {
             return Ok(());
         }
+        // The cache may still have an intact copy of a record that is corrupt on disk.
+        self.region.engine.invalidate_cache();
         let mut right = repair.excerpt()?;
         right.advance(self.read, &self.next.vector)?;
         self.tx.damage().is_tolerated = true;
