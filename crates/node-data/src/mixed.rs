@@ -16,6 +16,7 @@ use atoll_core::types::mixed::{
 use atoll_core::{CollectionName, Dot, VersionVector};
 use atoll_store::engine::{Budgeted, Read};
 use atoll_store::mixed::Space;
+use atoll_store::prefetch::Prefetched;
 use atoll_store::{StoreError, Written};
 
 use super::scripts::ScriptStep;
@@ -127,7 +128,10 @@ impl Data {
         }
         let catalog = self.catalog();
         let run = move |data: &Data, read: &dyn Read, batch: &Batch| {
-            Space::stored(read, &catalog).draft(
+            let names = batch.calls.iter().flat_map(Call::keys);
+            let roots = names.flat_map(|name| batch.scope.locate(name));
+            let read = Prefetched::new(read, &catalog, roots);
+            Space::stored(&read, &catalog).draft(
                 &batch.scope,
                 data.node().time().expiry_time(),
                 |mut draft| {

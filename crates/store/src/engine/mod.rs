@@ -56,6 +56,12 @@ pub trait Read: Send + Sync {
         self.get(family, key)
     }
 
+    /// The values of a few keys, in their order. `None` tells the caller to use [`Read::get`]: because that is as fast, because a
+    /// value is large, or to learn of an error.
+    fn prefetch(&self, _family: Family, _keys: &[Vec<u8>]) -> Option<Vec<Option<Bytes>>> {
+        None
+    }
+
     /// Shows the pairs between `from` and `to` to `visit`, in key order or against it, until it breaks.
     ///
     /// `from` is always the lower end, also backward. One scan sees one instant. The slices live only
