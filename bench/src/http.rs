@@ -8,23 +8,32 @@ use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::{Method, Request, Response, header};
 use hyper_util::rt::TokioIo;
 use serde_json::Value;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
 use crate::site::HOST;
+use crate::tls::Credentials;
 
 pub(crate) struct Http {
     port: u16,
+    credentials: Option<Credentials>,
     sender: SendRequest<Full<Bytes>>,
 }
 
 impl Http {
-    pub(crate) async fn connect(port: u16) -> Result<Self> {
+    /// Uses TLS if there are credentials.
+    pub(crate) async fn connect(port: u16, credentials: Option<Credentials>) -> Result<Self> {
         let stream = TcpStream::connect((HOST, port)).await?;
         stream.set_nodelay(true)?;
-        let (sender, connection) = handshake(TokioIo::new(stream)).await?;
-        // It ends with the sender, which also reports its errors.
-        tokio::spawn(connection);
-        Ok(Self { port, sender })
+        let sender = match &credentials {
+            Some(credentials) => open(credentials.handshake(stream).await?).await?,
+            None => open(stream).await?,
+        };
+        Ok(Self {
+            port,
+            credentials,
+            sender,
+        })
     }
 
     /// Sends JSON, or no body. Reconnects if the server closed the idle connection; never repeats a request.
@@ -45,9 +54,14 @@ impl Http {
         body: String,
     ) -> Result<Response<Incoming>> {
         if self.sender.ready().await.is_err() {
-            *self = Self::connect(self.port).await?;
+            *self = Box::pin(Self::connect(self.port, self.credentials.clone())).await?;
         }
         let mut request = Request::builder().uri(path).header(header::HOST, HOST);
+        if let Some(credentials) = &self.credentials
+            && let Some(value) = &credentials.authorization
+        {
+            request = request.header(header::AUTHORIZATION, value.as_str());
+        }
         for (name, value) in headers {
             request = request.header(*name, *value);
         }
@@ -93,4 +107,13 @@ impl Http {
     pub(crate) async fn json(&mut self, path: &str) -> Result<Value> {
         Ok(serde_json::from_slice(&self.get(path).await?)?)
     }
+}
+
+async fn open(
+    stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
+) -> Result<SendRequest<Full<Bytes>>> {
+    let (sender, connection) = handshake(TokioIo::new(stream)).await?;
+    // It ends with the sender, which also reports its errors.
+    tokio::spawn(connection);
+    Ok(sender)
 }

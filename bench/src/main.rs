@@ -19,8 +19,10 @@ mod process;
 mod report;
 mod site;
 mod systems;
+mod tls;
 mod usage;
 mod wait;
+mod ycsb;
 
 use anyhow::{Result, anyhow};
 use clap::Parser as _;

@@ -28,8 +28,9 @@ pub(crate) struct Options {
     /// Turns of each system
     #[arg(long, default_value_t = 5, value_parser = value_parser!(u32).range(1..))]
     pub(crate) runs: u32,
-    /// Length of a load; half of it for latencies and reads. copies: how long nodes are watched
+    /// Length of a load; half of it for latencies and reads. copies: how long nodes are watched. production: by default 10
     #[arg(long, default_value = "2", value_parser = seconds)]
+    #[arg(default_value_if("part", "production", "10"))]
     pub(crate) seconds: Duration,
     /// Nodes in each of Atoll's regions: 1 or 3
     #[arg(long, default_value_t = 1)]
@@ -37,9 +38,10 @@ pub(crate) struct Options {
     /// region: leaders killed in each run
     #[arg(long, default_value_t = 3, value_parser = value_parser!(u32).range(1..))]
     pub(crate) kills: u32,
-    /// large: keys of the larger node, by default 30,000,000. recovery, copies: keys copied. rules: keys searched. reads: keys before kill -9; reading takes a tenth as many, conflicts and catch-up a hundredth
+    /// large: keys of the larger node, by default 30,000,000. recovery, copies: keys copied. rules: keys searched. reads: keys before kill -9; reading takes a tenth as many, conflicts and catch-up a hundredth. production: Documents, by default 20,000
     #[arg(long, default_value_t = 1_000_000, value_parser = value_parser!(u64).range(10_000..))]
     #[arg(default_value_if("part", "large", "30000000"))]
+    #[arg(default_value_if("part", "production", "20000"))]
     pub(crate) keys: u64,
     /// large: what nodes plan with, one size after the other
     #[arg(

@@ -179,7 +179,7 @@ async fn start_empty(store: &mut Atoll, node: usize) -> Result<f64> {
 }
 
 /// Answers with the megabytes that were written.
-async fn back_up(node: &mut Http, url: &str, name: &str) -> Result<f64> {
+pub(super) async fn back_up(node: &mut Http, url: &str, name: &str) -> Result<f64> {
     let request = json!({"name": name, "archive": url}).to_string();
     wait::until("the backup", async || {
         let job = node.call(Method::POST, "/v1/admin/backups", request.clone());

@@ -5,6 +5,7 @@ mod couch;
 mod counts;
 mod growth;
 mod large;
+mod production;
 mod reads;
 mod recovery;
 mod region;
@@ -18,6 +19,7 @@ use anyhow::{Context as _, Result};
 use crate::options::{Options, Program};
 use crate::report::{Goal, Report};
 use crate::systems::Peer;
+use crate::ycsb::WORKLOADS;
 
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
 pub(crate) enum Part {
@@ -41,6 +43,8 @@ pub(crate) enum Part {
     Couch,
     /// Archives, expiry and comparing
     Copies,
+    /// YCSB on three regions of three nodes, with and without TLS, authentication and backups; needs OpenSSL 3
+    Production,
 }
 
 impl Part {
@@ -57,6 +61,7 @@ impl Part {
             Self::Rules => rules::FIGURES.into(),
             Self::Couch => couch::FIGURES.into(),
             Self::Copies => copies::FIGURES.into(),
+            Self::Production => WORKLOADS.map(|workload| workload.name).into(),
         }
     }
 }
@@ -110,7 +115,8 @@ pub(crate) fn compare(options: &Options, report: &mut Report) {
                 | Part::Counts
                 | Part::Rules
                 | Part::Couch
-                | Part::Copies => None,
+                | Part::Copies
+                | Part::Production => None,
             });
         }
         match options.part {
@@ -123,6 +129,7 @@ pub(crate) fn compare(options: &Options, report: &mut Report) {
             Part::Rules => rules::compare(name, report),
             Part::Couch => couch::compare(name, report),
             Part::Copies => copies::compare(name, report),
+            Part::Production => production::compare(name, report),
             Part::Counts => {}
         }
     }
@@ -142,6 +149,7 @@ async fn atoll_turn(program: &Program, options: &Options, report: &mut Report) -
         Part::Rules => rules::atoll(program, options, report).await,
         Part::Couch => couch::atoll(program, options, report).await,
         Part::Copies => Box::pin(copies::atoll(program, options, report)).await,
+        Part::Production => Box::pin(production::atoll(program, options, report)).await,
         Part::Counts => counts::atoll(program, options, report).await,
     }
 }
@@ -151,7 +159,12 @@ async fn peer_turn(peer: Peer, options: &Options, report: &mut Report) -> Result
         Part::Writes => writes::peer(peer, options, report).await,
         Part::Reads => reads::peer(peer, options, report).await,
         Part::Region => region::peer(peer, options, report).await,
-        Part::Large | Part::Growth | Part::Rules | Part::Couch | Part::Copies => Ok(()),
+        Part::Large
+        | Part::Growth
+        | Part::Rules
+        | Part::Couch
+        | Part::Copies
+        | Part::Production => Ok(()),
         Part::Recovery => recovery::peer(peer, options, report).await,
         Part::Counts => counts::peer(peer, options, report).await,
     }

@@ -12,14 +12,20 @@ use crate::http::Http;
 use crate::options::{Options, Program};
 use crate::process::Process;
 use crate::site::{HOST, Site, ports};
+use crate::tls::Credentials;
 use crate::wait;
 
 pub(crate) const REGIONS: usize = 3;
+const STORE_ID: &str = "5bd1e995cafe0001";
+const ARCHIVE_KEY: &str = "the archive of a benchmark holds no secrets";
 
 pub(crate) struct Atoll {
     servers: Vec<Process>,
     /// Node `n` is of region `n % regions`. Those that led at the start come first.
     ports: Vec<u16>,
+    /// The same as `ports`, unless the store uses TLS.
+    client_ports: Vec<u16>,
+    admin: Option<Credentials>,
     directories: Vec<PathBuf>,
     shape: Shape,
     pub(crate) site: Site,
@@ -36,6 +42,8 @@ pub(crate) struct Shape {
     pub(crate) callgrind: bool,
     /// `limits.connections`, unless it is the default.
     pub(crate) connections: Option<usize>,
+    /// Also encrypts backups. It needs `nodes`.
+    pub(crate) tls: bool,
 }
 
 impl Shape {
@@ -45,6 +53,7 @@ impl Shape {
         collections: 1,
         callgrind: false,
         connections: None,
+        tls: false,
     };
     pub(crate) const ONE_REGION: Self = Self {
         regions: 1,
@@ -58,18 +67,26 @@ impl Atoll {
         let mut store = Self {
             servers: Vec::new(),
             ports: Vec::new(),
+            client_ports: Vec::new(),
+            admin: None,
             directories: Vec::new(),
             shape,
             site: Site::new(&options.data)?,
         };
+        if shape.tls {
+            let holder = |node: usize| format!("r{}/{}", node % shape.regions, store.name(node));
+            let holders = (0..shape.regions * nodes).map(holder).collect();
+            store.admin = Some(Credentials::issue(&store.site, STORE_ID, holders).await?);
+        }
         store.add_nodes(shape.regions * nodes, program)?;
         for node in 0..store.ports.len() {
-            let port = store.ports[node];
+            let (port, admin) = (store.ports[node], store.admin.clone());
             let status = store.servers[node]
-                .ready(async || formed(port, shape.regions, nodes).await)
+                .ready(async || formed(port, admin.clone(), shape.regions, nodes).await)
                 .await?;
             if status["leads"] == true {
                 store.ports.swap(node, node % shape.regions);
+                store.client_ports.swap(node, node % shape.regions);
                 store.directories.swap(node, node % shape.regions);
                 store.servers.swap(node, node % shape.regions);
             }
@@ -82,7 +99,10 @@ impl Atoll {
 
     /// Starts them without waiting for them.
     pub(crate) fn add_nodes(&mut self, count: usize, program: &Program) -> Result<()> {
-        self.ports.extend(ports(count)?);
+        let added = ports(count)?;
+        self.ports.extend(&added);
+        self.client_ports
+            .extend(if self.shape.tls { ports(count)? } else { added });
         for node in self.servers.len()..self.ports.len() {
             self.directories.push(self.site.path(&node.to_string()));
             let file = self.site.path(&format!("{node}.yaml"));
@@ -93,10 +113,22 @@ impl Atoll {
                 command = self.site.command("valgrind", &arguments);
                 command.arg(&program.path);
             }
+            if self.shape.tls {
+                command.env("ATOLL_BACKUP_ENCRYPTION_KEY", ARCHIVE_KEY);
+            }
             command.args(["node", "--config"]).arg(file);
             self.servers.push(Process::start(command)?);
         }
         Ok(())
+    }
+
+    /// Connects as an application. [`System::connect`] connects as an administrator.
+    pub(crate) async fn connect_client(
+        &self,
+        node: usize,
+        credentials: Option<Credentials>,
+    ) -> Result<Http> {
+        Http::connect(self.client_ports[node], credentials).await
     }
 
     pub(crate) fn megabytes_on_disk(&self, node: usize) -> Result<f64> {
@@ -127,12 +159,21 @@ impl Atoll {
         Ok(())
     }
 
+    fn name(&self, node: usize) -> String {
+        format!(
+            "r{}-{}",
+            node % self.shape.regions,
+            node / self.shape.regions
+        )
+    }
+
     fn node_file(&self, node: usize) -> Value {
         let shape = self.shape;
         let region = node % self.shape.regions;
         let nodes = |region| (region..self.ports.len()).step_by(self.shape.regions);
-        let address = |node: usize| format!("http://{HOST}:{}", self.ports[node]);
-        let member = |node| json!({"name": format!("r{region}-{}", node / self.shape.regions), "address": address(node)});
+        let scheme = if shape.tls { "https" } else { "http" };
+        let address = |node: usize| format!("{scheme}://{HOST}:{}", self.ports[node]);
+        let member = |node| json!({"name": self.name(node), "address": address(node)});
         let peer = |peer| json!({"region": format!("r{peer}"), "endpoints": Value::from_iter(nodes(peer).map(address))});
         let named = [
             ("pages", "Register"),
@@ -144,9 +185,9 @@ impl Atoll {
             (0..shape.collections).map(|n| json!({"name": format!("c{n}"), "type": "Register"}));
         let regions = Value::from_iter((0..self.shape.regions).map(|n| format!("r{n}")));
         let mut file = json!({
-            "store": {"name": "bench", "id": "5bd1e995cafe0001"},
+            "store": {"name": "bench", "id": STORE_ID},
             "region": format!("r{region}"),
-            "listen": format!("{HOST}:{}", self.ports[node]),
+            "listen": format!("{HOST}:{}", self.client_ports[node]),
             "data": &self.directories[node],
             "peers": Value::from_iter((0..self.shape.regions).filter(|n| *n != region).map(peer)),
             "topology": {"type": "AllToAll", "regions": regions},
@@ -161,6 +202,15 @@ impl Atoll {
             file["node"] = member(node);
             file["nodes"] = nodes(region).map(member).collect();
         }
+        if shape.tls {
+            let own = self.site.path(&self.name(node));
+            file["node"]["listen"] = json!(format!("{HOST}:{}", self.ports[node]));
+            file["tls"] = json!({
+                "certificate": own.with_extension("crt"),
+                "key": own.with_extension("key"),
+                "ca": self.site.path("ca.crt"),
+            });
+        }
         file
     }
 }
@@ -173,7 +223,7 @@ impl System for Atoll {
     }
 
     async fn connect(&self, copy: usize) -> Result<Http> {
-        Http::connect(self.ports[copy]).await
+        Http::connect(self.ports[copy], self.admin.clone()).await
     }
 
     async fn settle(&self, copies: &mut [Http]) -> Result<()> {
@@ -207,8 +257,13 @@ impl Restart for Atoll {
 }
 
 /// A node's status, once it knows all regions, is at its newest level, and all nodes of its region vote.
-async fn formed(port: u16, regions: usize, nodes: usize) -> Result<Value> {
-    let mut node = Http::connect(port).await?;
+async fn formed(
+    port: u16,
+    admin: Option<Credentials>,
+    regions: usize,
+    nodes: usize,
+) -> Result<Value> {
+    let mut node = Http::connect(port, admin).await?;
     node.get("/readyz").await?;
     let status = node.json("/v1/status").await?;
     let known = status["vector"].as_object().context("no vector")?.len();
