@@ -175,7 +175,7 @@ crds: build ## write crds/, docs/manifest.md and docs/commands.md from the code
 
 # Alone it runs the suite that is part of `atoll`. PEERS, AGAINST or PART runs bench/, which compares by turns.
 WITH_PEERS := $(if $(filter-out 0 no,$(PEERS)),--peers)
-bench: setup ## make a release build and run the benchmarks; PEERS=1 AGAINST=program PART=writes|region|production|large|reads|growth|counts|recovery|rules|couch|views|copies|live|access|console|majority|sdk|redis|wan|sizing BENCH_ARGS="…"
+bench: setup ## make a release build and run the benchmarks; PEERS=1 AGAINST=program PART=writes|region|production|large|reads|growth|counts|recovery|rules|couch|views|copies|live|access|console|majority|sdk|redis|redis-commands|wan|sizing BENCH_ARGS="…"
 	$(CARGO_RELEASE)
 ifeq ($(WITH_PEERS)$(AGAINST)$(PART),)
 	"$(CARGO_TARGET_DIR)/release/atoll" bench --suite $(BENCH_ARGS)
@@ -191,6 +191,9 @@ else ifeq ($(PART),console)
 else ifeq ($(PART),redis)
 	tests/compat/redis/install
 	ATOLL="$(CARGO_TARGET_DIR)/release/atoll" node tests/compat/redis/bench.mjs
+else ifeq ($(PART),redis-commands)
+	tests/compat/redis/install
+	node bench/redis.mjs "atoll=$(CARGO_TARGET_DIR)/release/atoll" $(if $(AGAINST),"other=$(AGAINST)") $(BENCH_ARGS)
 else ifeq ($(PART),majority)
 	@tests/support/install features/majority
 	ATOLL="$(CARGO_TARGET_DIR)/release/atoll" node tests/features/majority/bench.mjs

@@ -47,7 +47,7 @@ pub(super) async fn peer(peer: Peer, options: &Options, report: &mut Report) -> 
 
 pub(super) fn goal(figure: &str) -> Option<Goal> {
     match figure {
-        AT_LEADER => Some(Goal::AtLeast(3.0)),
+        AT_LEADER => Some(Goal::AtLeast(3.5)),
         FAILOVER => Some(Goal::AtMost(0.4)),
         _ => None,
     }

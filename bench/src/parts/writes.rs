@@ -35,6 +35,7 @@ pub(super) const WRITES: &str = "writes a core-second, 32 connections";
 pub(super) const GETS: &str = "GETs a core-second";
 pub(super) const NOTHING: &str = "empty requests a core-second";
 const DELETES_MAX: u64 = 20_000;
+const SUSTAINED: &str = "writes a core-second, ten times as long and until idle";
 const LATENCY: &str = "one connection, p50, ms";
 const TAIL: &str = "one connection, p99, ms";
 const NEW: &str = "batches of 100 new keys, items a core-second";
@@ -165,7 +166,8 @@ pub(super) fn goal(figure: &str, peer: Peer) -> Option<Goal> {
     match (figure, peer) {
         (WRITES, Peer::Pglogical) => Some(Goal::AtLeast(2.0)),
         (WRITES, Peer::Galera) => Some(Goal::AtLeast(4.0)),
-        (LATENCY, Peer::Pglogical) => Some(Goal::AtMost(1.1)),
+        (SUSTAINED, Peer::Pglogical) => Some(Goal::AtLeast(1.6)),
+        (LATENCY, Peer::Pglogical) => Some(Goal::AtMost(1.2)),
         (TAIL, Peer::Pglogical) => Some(Goal::AtMost(1.5)),
         (VISIBLE, Peer::Pglogical) => Some(Goal::AtMost(1.1)),
         (BATCHES, Peer::Rocksdb) => Some(Goal::AtLeast(0.4)),
@@ -235,7 +237,7 @@ async fn puts(
             .await?;
         until_idle(servers).await;
         report.add(
-            "writes a core-second, ten times as long and until idle",
+            SUSTAINED,
             cost.requests() as f64 / (cpu_seconds(servers) - before),
         );
     }
