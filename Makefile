@@ -2,8 +2,8 @@
 # Each target first does what it needs, so each works alone on a fresh machine that has Rust.
 
 .DEFAULT_GOAL := help
-.PHONY: help setup env print-bin build demo check test test-programs lane-waits lane-computes clients sim torture
-.PHONY: verify fix crds bench image release pictures e2e e2e-chart e2e-kind e2e-short mixed proxies residency telemetry-test
+.PHONY: help setup env print-bin build binary demo check test test-programs lane-waits lane-computes clients sim torture
+.PHONY: verify fix crds bench guard image release pictures e2e e2e-chart e2e-kind e2e-short mixed proxies residency telemetry-test
 .PHONY: memory-test memory-bench test-tools stress coverage docs nightly nightly-clients nightly-frameworks nightly-keycloak nightly-sim nightly-e2e
 
 # All targets share one build directory outside the tree, keyed by the compiler. Dev builds link conda-forge's RocksDB and jemalloc
@@ -38,8 +38,8 @@ export INSTA_UPDATE
 CARGO_BUILD := cargo build --locked --workspace
 CARGO_TEST := cargo test --locked --no-fail-fast
 # What is shipped or measured has a RocksDB that was compiled for it, and no feature that only tests need.
-PLAIN_CARGO := env $(addprefix -u ,$(PREBUILT_VARIABLES)) cargo
-CARGO_RELEASE := $(PLAIN_CARGO) build --locked --release --package atoll
+PLAIN_ENV := env $(addprefix -u ,$(PREBUILT_VARIABLES))
+PLAIN_CARGO := $(PLAIN_ENV) cargo
 SCHEDULES := 2000
 ACTIONLINT := actionlint=1.7.12
 CARGO_DENY := cargo-deny=0.19.0
@@ -57,6 +57,20 @@ setup: ## check for system packages; install missing ones on Debian and Ubuntu
 build: setup ## build the atoll binary and the kubectl plugin (dev profile)
 	$(CARGO_BUILD) --bin atoll
 	@ln -sf atoll "$(CARGO_TARGET_DIR)/debug/kubectl-atoll"
+
+PROFILE ?= release
+PROFILE_DIR := $(CARGO_TARGET_DIR)/$(patsubst dev,debug,$(PROFILE))
+PROFILE_ENV := $(if $(filter release,$(PROFILE)),$(PLAIN_ENV))
+BINARY := $(PROFILE_DIR)/atoll
+
+binary: setup ## build the binary that bench, image and release use, and print its path; PROFILE=release|thin|dev
+	$(if $(filter dev thin release,$(PROFILE)),,$(error unknown PROFILE "$(PROFILE)". Use dev, thin or release))
+ifeq ($(PROFILE),dev)
+	$(CARGO_BUILD) --bin atoll
+else
+	$(PROFILE_ENV) cargo build --locked --package atoll --profile $(PROFILE)
+endif
+	@echo "$(BINARY)"
 
 print-bin: ## print the directory of the dev binary
 	@echo "$(CARGO_TARGET_DIR)/debug"
@@ -175,60 +189,54 @@ crds: build ## write crds/, docs/manifest.md and docs/commands.md from the code
 
 # Alone it runs the suite that is part of `atoll`. PEERS, AGAINST or PART runs bench/, which compares by turns.
 WITH_PEERS := $(if $(filter-out 0 no,$(PEERS)),--peers)
-bench: setup ## make a release build and run the benchmarks; PEERS=1 AGAINST=program PART=writes|region|production|large|reads|growth|counts|recovery|rules|couch|views|copies|live|access|console|majority|sdk|redis|redis-commands|wan|sizing BENCH_ARGS="…"
-	$(CARGO_RELEASE)
+bench: binary ## make a release build and run the benchmarks; PEERS=1 AGAINST=program PART=writes|region|production|large|reads|growth|counts|recovery|rules|couch|views|copies|live|access|console|majority|sdk|redis|redis-commands|wan|sizing BENCH_ARGS="…"
 ifeq ($(WITH_PEERS)$(AGAINST)$(PART),)
-	"$(CARGO_TARGET_DIR)/release/atoll" bench --suite $(BENCH_ARGS)
+	"$(BINARY)" bench --suite $(BENCH_ARGS)
 else ifneq ($(filter wan sizing,$(PART)),)
-	python3 -m bench.netns $(PART) "atoll=$(CARGO_TARGET_DIR)/release/atoll" $(if $(AGAINST),"other=$(AGAINST)") $(BENCH_ARGS)
+	python3 -m bench.netns $(PART) "atoll=$(BINARY)" $(if $(AGAINST),"other=$(AGAINST)") $(BENCH_ARGS)
 else ifeq ($(PART),views)
-	ATOLL="$(CARGO_TARGET_DIR)/release/atoll" node tests/compat/couchdb/bench.mjs
+	ATOLL="$(BINARY)" node tests/compat/couchdb/bench.mjs
 else ifeq ($(PART),access)
-	ATOLL="$(CARGO_TARGET_DIR)/release/atoll" node tests/features/access/bench.mjs
+	ATOLL="$(BINARY)" node tests/features/access/bench.mjs
 else ifeq ($(PART),console)
 	@tests/support/install features/console
-	ATOLL="$(CARGO_TARGET_DIR)/release/atoll" node tests/features/console/bench.mjs $(BENCH_ARGS)
+	ATOLL="$(BINARY)" node tests/features/console/bench.mjs $(BENCH_ARGS)
 else ifeq ($(PART),redis)
 	tests/compat/redis/install
-	ATOLL="$(CARGO_TARGET_DIR)/release/atoll" node tests/compat/redis/bench.mjs
+	ATOLL="$(BINARY)" node tests/compat/redis/bench.mjs
 else ifeq ($(PART),redis-commands)
 	tests/compat/redis/install
-	node bench/redis.mjs "atoll=$(CARGO_TARGET_DIR)/release/atoll" $(if $(AGAINST),"other=$(AGAINST)") $(BENCH_ARGS)
+	node bench/redis.mjs "atoll=$(BINARY)" $(if $(AGAINST),"other=$(AGAINST)") $(BENCH_ARGS)
 else ifeq ($(PART),majority)
 	@tests/support/install features/majority
-	ATOLL="$(CARGO_TARGET_DIR)/release/atoll" node tests/features/majority/bench.mjs
+	ATOLL="$(BINARY)" node tests/features/majority/bench.mjs
 else ifeq ($(PART),sdk)
 	tests/sdk/install
-	ATOLL="$(CARGO_TARGET_DIR)/release/atoll" node tests/sdk/bench/run.mjs
+	ATOLL="$(BINARY)" node tests/sdk/bench/run.mjs
 else ifeq ($(PART),live)
 	@tests/support/install compat/yjs
-	ATOLL="$(CARGO_TARGET_DIR)/release/atoll" node --expose-gc tests/compat/yjs/bench.mjs
+	ATOLL="$(BINARY)" node --expose-gc tests/compat/yjs/bench.mjs
 else
 	$(PLAIN_CARGO) build $(IN_BENCH) --release
 	for part in $(or $(PART),writes $(if $(findstring --only,$(BENCH_ARGS)),,$(if $(WITH_PEERS),region large))); do \
-		"$(CARGO_TARGET_DIR)/bench/release/atoll-bench" $$part "atoll=$(CARGO_TARGET_DIR)/release/atoll" \
+		"$(CARGO_TARGET_DIR)/bench/release/atoll-bench" $$part "atoll=$(BINARY)" \
 		$(if $(AGAINST),"other=$(AGAINST)") $(WITH_PEERS) $(BENCH_ARGS) || exit; done
 endif
 
 # An OCI archive without daemon or registry: the same binary gives the same bytes. `PROFILE=dev` takes the binary of
 # `make build`. Its path is the last line of output.
-PROFILE ?= release
-PROFILE_DIR := $(CARGO_TARGET_DIR)/$(if $(filter dev,$(PROFILE)),debug,release)
 VERSION := $(shell sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -n 1)
 IMAGE := $(PROFILE_DIR)/atoll-$(VERSION).tar
 
-image: setup ## build the container image as an archive; PROFILE=dev uses the dev binary
-	$(if $(filter dev release,$(PROFILE)),,$(error unknown PROFILE "$(PROFILE)". Use dev or release))
-	$(if $(filter dev,$(PROFILE)),$(CARGO_BUILD) --bin atoll,$(CARGO_RELEASE))
-	@python3 scripts/image.py atoll:$(VERSION) "$(IMAGE)" --program "$(PROFILE_DIR)/atoll=/usr/local/bin/atoll"
+image: binary ## build the container image as an archive; PROFILE=dev uses the dev binary
+	@python3 scripts/image.py atoll:$(VERSION) "$(IMAGE)" --program "$(BINARY)=/usr/local/bin/atoll"
 	@echo "$(IMAGE)"
 
 RELEASE ?= $(CARGO_TARGET_DIR)/release-$(VERSION)
 REPOSITORY ?= atoll
-release: setup ## write the binary, debug file, image, charts, krew manifest, SBOM and checksums to a folder; RELEASE=folder REPOSITORY=… URL=… PROFILE=dev
-	$(if $(filter dev,$(PROFILE)),$(CARGO_BUILD) --bin atoll,$(CARGO_RELEASE))
+release: binary ## write the binary, debug file, image, charts, krew manifest, SBOM and checksums to a folder; RELEASE=folder REPOSITORY=… URL=… PROFILE=dev
 	command -v helm >/dev/null || e2e/cluster/build.sh helm
-	python3 scripts/release.py program "$(RELEASE)" "$(PROFILE_DIR)/atoll" --image "$(REPOSITORY)"
+	python3 scripts/release.py program "$(RELEASE)" "$(BINARY)" --image "$(REPOSITORY)"
 	python3 scripts/release.py finish "$(RELEASE)" --image "$(REPOSITORY)" $(if $(URL),--url "$(URL)")
 
 pictures: build ## render the dashboards for a healthy, partitioned and failing store (needs Chromium)
@@ -256,6 +264,12 @@ mixed: $(addprefix mixed-,$(FROM)) ## upgrade a store of each release under load
 mixed-%: build
 	@e2e/mixed/release.sh $* "$(CARGO_TARGET_DIR)/debug/atoll"
 
+guard: ## fail if common operations cost more instructions or stored records than in the last release; AGAINST=program GUARD_ARGS="…"
+	command -v valgrind >/dev/null || sh scripts/setup.sh --install valgrind
+	$(MAKE) --no-print-directory binary PROFILE=thin
+	baseline="$(or $(AGAINST),$$(e2e/mixed/build.sh $(lastword $(FROM)) thin))" && \
+		python3 bench/guard.py "$$baseline" "$(CARGO_TARGET_DIR)/thin/atoll" $(GUARD_ARGS)
+
 proxies: build ## test a region behind nginx, Apache and Varnish, if they are installed
 	@python3 e2e/proxies/run.py "$(CARGO_TARGET_DIR)/debug/atoll"
 
@@ -269,13 +283,12 @@ telemetry-test: build ## test every dashboard panel, alert and trace with Promet
 memory-test: build ## send the most expensive request of every route to nodes with memory limits; CGROUP=directory MEMORY_ARGS="…"
 	@python3 e2e/memory/run.py "$(CARGO_TARGET_DIR)/debug/atoll" $(if $(CGROUP),--cgroup "$(CGROUP)") $(MEMORY_ARGS)
 
-memory-bench: setup ## run memory-test on a release build, to measure peak memory and latency under load
-	$(CARGO_RELEASE)
-	@python3 e2e/memory/run.py "$(CARGO_TARGET_DIR)/release/atoll" $(if $(CGROUP),--cgroup "$(CGROUP)") $(MEMORY_ARGS)
+memory-bench: binary ## run memory-test on a release build, to measure peak memory and latency under load
+	@python3 e2e/memory/run.py "$(BINARY)" $(if $(CGROUP),--cgroup "$(CGROUP)") $(MEMORY_ARGS)
 
 # One target at a time, because each needs the whole machine. A failure does not stop the others.
-NIGHTLY := mixed residency memory-test torture telemetry-test nightly-clients nightly-frameworks nightly-keycloak nightly-sim e2e-chart nightly-e2e
-nightly: ## run the slow tests: upgrades, torture, telemetry, long client tests, new simulation seeds, all end-to-end tests; NIGHTLY="target …" CLUSTER=kind
+NIGHTLY := mixed guard residency memory-test torture telemetry-test nightly-clients nightly-frameworks nightly-keycloak nightly-sim e2e-chart nightly-e2e
+nightly: ## run the slow tests: upgrades, the regression guard, torture, telemetry, long client tests, new simulation seeds, all end-to-end tests; NIGHTLY="target …" CLUSTER=kind
 	@failed=; \
 	for target in $(NIGHTLY); do $(MAKE) --no-print-directory $$target MINUTES=$(or $(MINUTES),15) || failed="$$failed $$target"; done; \
 	[ -z "$$failed" ] || { echo "nightly: failed:$$failed" >&2; exit 1; }
