@@ -13,7 +13,8 @@ LIMITS_MIB = {"eu": 512, "us": 512, "ap": 512, "small": 256}
 TYPES = ["Register", "Document", "Set", "Mixed", "Revisions", "Text"]
 COLLECTIONS = [{"name": name.lower(), "type": name} for name in TYPES] + [{"name": "probe", "type": "Register"}]
 # The first node gets the requests. Its region has followers, so that large writes also become Raft messages.
-NAMES = ["eu-0", "us-0", "ap-0", "small-0", "eu-1", "eu-2"]
+NAMES = ["eu-0", "us-0", "ap-0", "small-0"]
+FOLLOWERS = ["eu-1", "eu-2"]
 
 
 class Node:
@@ -65,12 +66,13 @@ class Node:
         return peak
 
 
-def configure(directory: Path, parent_group: Path | None) -> list[Node]:
+def free_ports(names: list[str]) -> dict[str, list[int]]:
     with contextlib.ExitStack() as held:
-        def free_port() -> int:
-            return int(held.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1])
+        return {name: [held.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(2)] for name in names}
 
-        nodes = [Node(name, [free_port(), free_port()], directory, parent_group) for name in NAMES]
+
+def configure(directory: Path, ports: dict[str, list[int]], parent_group: Path | None) -> list[Node]:
+    nodes = [Node(name, own, directory, parent_group) for name, own in ports.items()]
     for node in nodes:
         node.config.write_text(json.dumps({
             "store": {"name": "memory", "id": "00000000000000aa"},

@@ -3,13 +3,16 @@
 
 Fails if a route has no workload, a lone request is not served, a node dies or exceeds its limit, or the regions differ after a restart.
 Prints peak memory, and the worst latency of concurrent health checks and small writes. Latency never fails the run.
+To resume an interrupted run, pass its directory.
 """
 
 import argparse
 import contextlib
 import json
 import shutil
+import signal
 import subprocess
+import sys
 import tempfile
 import threading
 import time
@@ -21,11 +24,14 @@ from pathlib import Path
 
 import control
 import workloads
-from nodes import LIMITS_MIB, Node, configure
+from nodes import FOLLOWERS, LIMITS_MIB, NAMES, Node, configure, free_ports
+from progress import Progress
 from protocols import TIMEOUT_SECONDS, Request, web
 
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-PROBES = [web("GET", "/healthz"), web("PUT", "/v1/collections/probe/keys/k", 1)]
+HEALTH, SMALL_WRITE = web("GET", "/healthz"), web("PUT", "/v1/collections/probe/keys/k", 1)
+GROUPS = ["conflicts", "keys", "redis", "couch", "texts", "copies", "control"]
+FAILED = "FAILED: "
 
 
 def main() -> None:
@@ -34,49 +40,79 @@ def main() -> None:
     parser.add_argument("--cgroup", type=Path, help="a writable control group with the memory controller, in which each node gets a group")
     parser.add_argument("--clients", type=int, default=50)
     parser.add_argument("--shrink", type=int, default=1, help="divide all sizes by this number")
+    parser.add_argument("--directory", type=Path, help="keep the data and results here, and resume the run that it holds")
+    parser.add_argument("--only", nargs="+", choices=GROUPS, default=GROUPS, help="run only these groups of requests")
+    parser.add_argument("--no-followers", action="store_true", help="run one node in each region")
     options = parser.parse_args()
-    directory = Path(tempfile.mkdtemp(prefix="atoll-memory-"))
-    print(f"Logs: {directory}. Limits are {'enforced' if options.cgroup else 'only compared with peak memory; use --cgroup to enforce them'}.\n")
-    nodes = configure(directory, options.cgroup)
-    with contextlib.ExitStack() as running:
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit("interrupted"))
+    directory = (options.directory or Path(tempfile.mkdtemp(prefix="atoll-memory-"))).resolve()
+    directory.mkdir(parents=True, exist_ok=True)
+    progress = Progress(directory / "progress.json")
+    names = NAMES if options.no_followers else NAMES + FOLLOWERS
+    limits = "enforced" if options.cgroup else "only compared with peak memory (see --cgroup)"
+    settings = f"{len(names)} nodes, {options.clients} clients, sizes divided by {options.shrink}, limits {limits}"
+    if (saved := progress.once("settings", lambda: settings)) != settings:
+        sys.exit(f"{directory} holds a run with {saved}")
+    print(f"{directory}: {settings}.\n")
+    nodes = configure(directory, json.loads(progress.once("ports", lambda: json.dumps(free_ports(names)))), options.cgroup)
+    # The nodes stop first, which ends the requests of an interrupted run.
+    with ThreadPoolExecutor(options.clients + 3) as threads, contextlib.ExitStack() as running:
         for node in nodes:
             node.start(options.program)
             running.callback(node.kill)
-        check(options, nodes, (directory / "archive").as_uri())
-    shutil.rmtree(directory)
+        check(options, nodes, (directory / "archive").as_uri(), progress, threads)
+    if failed := [name for name, result in progress.results.items() if FAILED in result]:
+        sys.exit(FAILED + "; ".join(failed))
+    if not options.directory:
+        shutil.rmtree(directory)
 
 
-def check(options: argparse.Namespace, nodes: list[Node], archive: str) -> None:
-    def atoll(*arguments: str) -> None:
-        done = subprocess.run([options.program, *arguments], env={"ATOLL_SERVER": nodes[0].url}, capture_output=True, check=False)
-        assert done.returncode == 0, done
+def check(options: argparse.Namespace, nodes: list[Node], archive: str, progress: Progress, threads: ThreadPoolExecutor) -> None:
+    def plan(shrink: int, conflict: str) -> dict[str, workloads.Workloads]:
+        return dict(zip(GROUPS, [
+            workloads.conflicts(conflict), workloads.keys(shrink), workloads.commands(shrink), workloads.databases(shrink),
+            workloads.texts(shrink), workloads.copies(routes, archive), control.everything(routes, shrink, nodes),
+        ], strict=True))
 
-    wait_for_replication(nodes)
+    for node in nodes:
+        wait_until(partial(has, node, "/readyz"), node)
     routes = workloads.routes_of(fetch(nodes[0], "/v1/openapi.json"))
-    planned = [*workloads.conflicts(make_conflicts(nodes, routes, options.shrink)), *workloads.everything(routes, options.shrink, archive)]
-    planned += control.everything(routes, options.shrink, nodes)
-    missing = workloads.required(routes) - {name.split()[0] for name, _ in planned}
+    names = [name for group in plan(1000, "").values() for name, _ in group]
+    missing = workloads.required(routes) - {name.split()[0] for name in names}
     assert not missing, f"add workloads for {sorted(missing)}"
-    columns = ["Request", "Served", "Health check, ms", "Small write, ms", *(f"{node.name}, MiB" for node in nodes)]
-    print_row(*columns)
-    print_row(*["---"] * len(columns))
-    for name, request in planned:
-        for clients in (1, options.clients):
-            measure(name, request, clients, nodes)
+    assert len(set(names)) == len(names), "two workloads have the same name"
+    conflict = progress.once("conflict", partial(make_conflicts, nodes, routes, options.shrink))
+    wait_for_replication(nodes)
+    columns = ["Request", "Served", "Health check, ms", "Small write, ms", "In another region, ms", "Time, s"]
+    columns += [*(f"{node.name}, MiB" for node in nodes), "Result"]
+    print(row(*columns), row(*["---"] * len(columns)), sep="\n")
+    for group, planned in plan(options.shrink, conflict).items():
+        for name, request in planned if group in options.only else ():
+            for clients in sorted({1, options.clients}):
+                print(progress.once(f"{name} from {clients}", partial(measure, name, request, clients, nodes, threads)), flush=True)
+    print(progress.once(f"restart after {' '.join(options.only)}", partial(restart_and_verify, options.program, nodes)))
+
+
+def restart_and_verify(program: str, nodes: list[Node]) -> str:
+    began = time.monotonic()
     for node in nodes:
         node.kill()
-        node.start(options.program)
+        node.start(program)
     wait_for_replication(nodes)
-    atoll("verify", "--timeout", f"{TIMEOUT_SECONDS}s")
-    print_row("restart and verify", "", "", "", *checked_peaks(nodes))
+    command = [program, "verify", "--timeout", f"{TIMEOUT_SECONDS}s"]
+    done = subprocess.run(command, env={"ATOLL_SERVER": nodes[0].url}, capture_output=True, check=False)
+    return row("restart and verify", "", "", "", "", *last_cells(nodes, began, [str(done)] if done.returncode else []))
 
 
 def make_conflicts(nodes: list[Node], routes: workloads.Routes, shrink: int) -> str:
     """Writes large values concurrently in two regions, and returns the ID of a conflict."""
     def switch_links(operation: str) -> None:
         for peer in LIMITS_MIB.keys() - {nodes[0].region}:
-            assert web("POST", routes[operation][1].replace("{name}", f"{peer}:{nodes[0].region}"))(nodes[0])
+            wait_until(partial(web("POST", routes[operation][1].replace("{name}", f"{peer}:{nodes[0].region}")), nodes[0]), nodes[0])
 
+    # An interrupted run may have left the links paused.
+    switch_links("resumeLink")
+    wait_for_replication(nodes)
     switch_links("pauseLink")
     for node in nodes[1::-1]:
         assert workloads.conflicting_write(node.region, shrink)(node)
@@ -85,17 +121,20 @@ def make_conflicts(nodes: list[Node], routes: workloads.Routes, shrink: int) -> 
     return str(json.loads(fetch(nodes[0], "/v1/conflicts?collection=register&values=false"))["conflicts"][0]["id"])
 
 
-def measure(name: str, request: Request, clients: int, nodes: list[Node]) -> None:
-    done = threading.Event()
-    with ThreadPoolExecutor(clients + len(PROBES)) as threads:
-        probes = [threads.submit(worst_latency_ms, probe, nodes[0], done) for probe in PROBES]
-        try:
-            served = sum(threads.map(request, [nodes[0]] * clients))
-        finally:
-            done.set()
-    wait_for_replication(nodes)
-    print_row(name, f"{served} of {clients}", *(probe.result() for probe in probes), *checked_peaks(nodes))
-    assert served, f"{name}: no client was served"
+def measure(name: str, request: Request, clients: int, nodes: list[Node], threads: ThreadPoolExecutor) -> str:
+    """A wrong response fails only its row. A dead or stalled node ends the run."""
+    began, done = time.monotonic(), threading.Event()
+    try:
+        targets = [(HEALTH, nodes[0]), (SMALL_WRITE, nodes[0]), (SMALL_WRITE, nodes[1])]
+        probes = [threads.submit(worst_latency_ms, probe, node, done) for probe, node in targets]
+        sent = [threads.submit(request, nodes[0]) for _ in range(clients)]
+        problems = [repr(error) for one in sent if (error := one.exception())]
+        wait_for_replication(nodes)
+    finally:
+        done.set()
+    served = sum(one.result() for one in sent if not one.exception())
+    latencies = [probe.result() for probe in probes]
+    return row(name, f"{served} of {clients}", *latencies, *last_cells(nodes, began, problems[:1] or ([] if served else ["no client was served"])))
 
 
 def worst_latency_ms(probe: Request, node: Node, done: threading.Event) -> int:
@@ -108,34 +147,36 @@ def worst_latency_ms(probe: Request, node: Node, done: threading.Event) -> int:
     return round(worst * 1000)
 
 
-def checked_peaks(nodes: list[Node]) -> list[int]:
-    peaks = [node.take_peak_mib() for node in nodes]
-    for node, peak in zip(nodes, peaks, strict=True):
-        # Resident memory includes shared pages of the binary, so the kernel's verdict takes precedence.
-        assert node.group or peak <= node.limit_mib, f"{node.name} used {peak} MiB of {node.limit_mib}"
-    return peaks
+def last_cells(nodes: list[Node], began: float, problems: list[str]) -> list[object]:
+    peaks = {node: node.take_peak_mib() for node in nodes}
+    # Resident memory includes shared pages of the binary, so the kernel's verdict takes precedence.
+    problems = problems + [f"{node.name} exceeded its limit" for node, peak in peaks.items() if not node.group and peak > node.limit_mib]
+    return [round(time.monotonic() - began, 1), *peaks.values(), FAILED + "; ".join(problems) if problems else "ok"]
 
 
 def wait_for_replication(nodes: list[Node]) -> None:
     """Entries arrive in causal order, so a region that has a new key has the origin's earlier writes."""
-    def has(node: Node, path: str) -> bool:
-        with contextlib.suppress(OSError):
-            return bool(fetch(node, path))
-        return False
-
     for origin in nodes[:2]:
-        path = f"/v1/collections/probe/keys/{time.monotonic_ns()}"
+        path = f"/v1/collections/probe/keys/{time.time_ns()}"
         wait_until(partial(web("PUT", path, 1), origin), origin)
         for node in nodes:
             wait_until(partial(has, node, path), node)
 
 
 def wait_until(holds: Callable[[], bool], node: Node) -> None:
-    deadline = time.monotonic() + TIMEOUT_SECONDS
+    deadline, pause = time.monotonic() + TIMEOUT_SECONDS, 0.01
     while not holds():
         assert node.process.poll() is None, f"{node.name} died with status {node.process.returncode}"
         assert time.monotonic() < deadline, f"{node.name} makes no progress"
-        time.sleep(0.1)
+        time.sleep(pause)
+        pause = min(2 * pause, 0.25)
+
+
+def has(node: Node, path: str) -> bool:
+    with contextlib.suppress(OSError):
+        fetch(node, path)
+        return True
+    return False
 
 
 def fetch(node: Node, path: str) -> bytes:
@@ -143,8 +184,8 @@ def fetch(node: Node, path: str) -> bytes:
         return bytes(response.read())
 
 
-def print_row(*cells: object) -> None:
-    print("|", " | ".join(map(str, cells)), "|", flush=True)
+def row(*cells: object) -> str:
+    return f"| {' | '.join(map(str, cells))} |"
 
 
 if __name__ == "__main__":

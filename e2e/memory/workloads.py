@@ -1,6 +1,6 @@
 """The most expensive requests within docs/limits.md, for each route and Redis command family.
 
-A workload's name starts with the route or family that it covers. Later workloads read what earlier ones wrote.
+A workload's name starts with the route or family that it covers. Later workloads of a group read what earlier ones wrote.
 Every size is divided by `shrink`.
 """
 
@@ -33,11 +33,8 @@ def required(routes: Routes) -> set[str]:
     return {*routes, *(f"redis:{name}" for name in families if name.islower()), *(f"couch:{name}" for name in couch)}
 
 
-def everything(routes: Routes, shrink: int, archive: str) -> Workloads:
-    yield from keys(shrink)
-    yield from commands(shrink)
-    yield from databases(shrink)
-    yield from texts(shrink)
+def copies(routes: Routes, archive: str) -> Workloads:
+    """Feeds, comparisons and backups of whatever the earlier groups wrote."""
     yield "changes", web("GET", "/v1/changes?values=true&collection=register")
     yield "changes of large entries", web("GET", "/v1/changes?limit=10000&collection=document")
     yield "snapshot", web("GET", "/v1/changes?snapshot=true&collection=register")
