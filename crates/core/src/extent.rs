@@ -34,24 +34,51 @@ const FRAMING_BYTES: usize = 16;
 /// What a counter's reset says of one origin.
 const FLOOR_BYTES: usize = 48;
 
+/// The work of reading a slot, beside its values. Work is counted in the bytes that take about as long to process.
+pub const READ_WORK: usize = 128;
+/// The work of writing a slot, beside its value.
+pub const WRITE_WORK: usize = 512;
+
 /// What the intents of one entry have come to so far.
 #[derive(Debug, Default)]
 pub struct Extent {
     bytes: Cell<usize>,
     slots_read: Cell<usize>,
+    work: Cell<usize>,
 }
 
 impl Extent {
+    /// The work since the last call. It decides where a command ends, so counting differently needs a new level.
+    pub fn take_work(&self) -> usize {
+        self.work.take()
+    }
+
+    pub(crate) fn spend(&self, work: usize) {
+        self.work.set(self.work.get().saturating_add(work));
+    }
+
+    /// Counts the values of a slot that a scan has read.
+    pub(crate) fn load(&self, slot: &Slot) {
+        self.spend(
+            slot.siblings
+                .iter()
+                .map(|one| one.content.value_bytes())
+                .sum(),
+        );
+    }
+
     /// Counts an operation.
     ///
     /// # Errors
     /// If the entry becomes too large.
     pub fn write(&self, operation: &Operation) -> Result<(), Rejection> {
+        self.spend(operation.writes.len() * WRITE_WORK);
         self.add(size(operation))
     }
 
     /// Counts bytes of the entry.
     pub(crate) fn add(&self, more: usize) -> Result<(), Rejection> {
+        self.spend(more);
         let bytes = self.bytes.get() + more;
         self.bytes.set(bytes);
         if bytes > ENTRY_BYTES_MAX {
@@ -65,6 +92,7 @@ impl Extent {
 
     /// Counts slots that were read.
     pub(crate) fn read(&self, slots: usize) -> Result<(), Rejection> {
+        self.spend(slots.saturating_mul(READ_WORK));
         let slots_read = self.slots_read.get() + slots;
         self.slots_read.set(slots_read);
         if slots_read > SLOTS_READ_MAX {

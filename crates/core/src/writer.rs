@@ -83,6 +83,9 @@ impl<S: ReadState> Keyed<'_, S> {
     pub(crate) fn below(&self, path: &Path) -> Result<Vec<(Path, Slot)>, Failure<S::Error>> {
         let at = self.name(path);
         let slots = self.state.below(&at).map_err(Failure::State)?;
+        for (_, slot) in &slots {
+            self.extent.load(slot);
+        }
         self.extent.read(slots.len())?;
         Ok(slots)
     }
@@ -95,7 +98,10 @@ impl<S: ReadState> Keyed<'_, S> {
     ) -> Result<(), Failure<S::Error>> {
         let count = self
             .state
-            .each_below(&self.name(path), visit)
+            .each_below(&self.name(path), &mut |path, slot| {
+                self.extent.load(&slot);
+                visit(path, slot);
+            })
             .map_err(Failure::State)?;
         Ok(self.extent.read(count)?)
     }

@@ -5,6 +5,7 @@
 //! dependencies and corrected times are known only here, so the bytes of an entry are born here.
 
 use std::borrow::Borrow;
+use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -30,6 +31,7 @@ use crate::transfer;
 mod agreeing;
 mod awaiting;
 mod backfill;
+mod command_limit;
 mod copying;
 mod counter_gc;
 mod data_types;
@@ -48,7 +50,6 @@ mod mixed;
 mod outcome;
 mod renewals;
 mod repairing;
-mod replies;
 mod restoring;
 mod returning;
 mod revisions;
@@ -97,6 +98,8 @@ struct Work<'a> {
     entry_bytes: usize,
     /// Of the replies in `group`.
     reply_bytes: usize,
+    /// The work of the current command.
+    spent: Cell<usize>,
 }
 
 /// When a group is abandoned with [`EngineError::OverBudget`].
@@ -347,7 +350,7 @@ impl Region {
                 commands.len() == 1 || !command.borrow().stands_alone(),
                 "upkeep is a group of its own"
             );
-            if work.reply_bytes > replies::BYTES_MAX && abandon != Abandon::Never {
+            if work.reply_bytes > command_limit::REPLY_BYTES_MAX && abandon != Abandon::Never {
                 return Err(StoreError::Engine(EngineError::OverBudget));
             }
             let first_arrival = work.next.arrival + 1;
@@ -427,6 +430,7 @@ impl<'a> Work<'a> {
             sweeps: tentative::Sweeps::Final,
             entry_bytes: 0,
             reply_bytes: 0,
+            spent: Cell::new(0),
         };
         work.tx.drops = Arc::clone(&region.catalog.dropped.drops);
         work.tx.bulk_deletes_min = region.bulk_deletes_min;

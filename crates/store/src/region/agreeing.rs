@@ -89,7 +89,6 @@ impl Work<'_> {
         }
         draft.tx.set_now(now.millis());
         let (mut frames, mut written, mut bytes) = (Vec::<Bytes>::new(), Vec::new(), 0);
-        let mut reply_bytes = 0;
         for request in requests.iter().filter(|_| takes_writes) {
             let result = draft.write(now, request)?;
             let made = &draft.group.arrivals[frames.len()..];
@@ -98,9 +97,9 @@ impl Work<'_> {
                 break;
             }
             frames.extend(made.iter().map(|one| one.frame.clone()));
-            reply_bytes += super::replies::size_bytes(&result);
+            draft.count_replies(&result);
             written.push(result);
-            if self.replies_end_command(reply_bytes) {
+            if draft.is_command_full() {
                 break;
             }
         }

@@ -158,9 +158,10 @@ impl Work<'_> {
                 merged: &request.merged[from..to],
                 request: named.as_deref(),
             };
-            let mut operation = self
-                .originate(origin, request, intent, place, &mut index, &extent, output)
-                .map_err(|failure| failure.of(place, intents.len()))?;
+            let originated =
+                self.originate(origin, request, intent, place, &mut index, &extent, output);
+            self.spend(extent.take_work());
+            let mut operation = originated.map_err(|failure| failure.of(place, intents.len()))?;
             if !operation.writes.is_empty() {
                 if self.tx.has_spilled() {
                     operation.writes.pack();
@@ -176,7 +177,8 @@ impl Work<'_> {
         // The stable vector says nothing about evicted regions, and history omits what an entry has replaced of its own.
         let stable = (!is_rewritten && !self.awaits_anybody()).then_some(&self.next.stable);
         deleted_fields::choose(&self.tx, &mut entry, stable).map_err(Failure::State)?;
-        deleted_fields::count(&mut self.tx, &entry).map_err(Failure::State)?;
+        let fields = deleted_fields::count(&mut self.tx, &entry).map_err(Failure::State)?;
+        self.spend(fields * extent::WRITE_WORK);
         extent::check_versions(&self.tx, &entry).map_err(Failure::State)??;
         match self
             .check_constraints(&watched, &mut entry, now.millis())

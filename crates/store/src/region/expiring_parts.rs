@@ -7,7 +7,7 @@ use std::sync::Arc;
 use atoll_core::apply::EntryWrite;
 use atoll_core::expand::Failure;
 use atoll_core::expiry::parts::{ExpiredKey, Values};
-use atoll_core::extent::ENTRY_BYTES_MAX;
+use atoll_core::extent::{ENTRY_BYTES_MAX, WRITE_WORK};
 use atoll_core::intent::Rejection;
 use atoll_core::lifetime::Outlived;
 use atoll_core::state::{ReadState as _, SlotName, SlotPage};
@@ -91,6 +91,7 @@ impl Work<'_> {
             return Ok(None);
         };
         let size = key.size(&self.tx).map_err(Failure::State)?;
+        self.spend(size.slots * WRITE_WORK);
         large.reset_bytes += size.reset_bytes;
         // A consensus proposal carries all parts in one entry.
         if self.drafts_as.is_some() && large.reset_bytes > ENTRY_BYTES_MAX {

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use atoll_core::expand::Failure;
 use atoll_core::intent::{Intent, Rejection};
 use atoll_core::state::{ReadState as _, SlotName};
-use atoll_core::types::mixed::{Batch, hidden_increments};
+use atoll_core::types::mixed::{Batch, Keyspace as _, hidden_increments};
 use atoll_core::{Level, ReplicaId, Timestamp, sweep};
 
 use super::{Output, Work};
@@ -25,8 +25,11 @@ impl Work<'_> {
         deletes_expired: bool,
         output: &mut Output,
     ) -> Result<Vec<Intent>, Failure<StoreError>> {
-        Space::applying(&self.tx, &self.catalog).draft(&batch.scope, now.millis(), |mut draft| {
-            let replies = batch.run(&mut draft)?;
+        let space = Space::applying(&self.tx, &self.catalog);
+        let drafted = space.draft(&batch.scope, now.millis(), |mut draft| {
+            let replies = batch.run(&mut draft);
+            self.spend(draft.work());
+            let replies = replies?;
             if replies.iter().map(Bytes::len).sum::<usize>() > Batch::REPLIES_BYTES_MAX {
                 return Err(Rejection::TooLarge(
                     "the reply to a write can be at most 16 MiB; request fewer elements at once"
@@ -39,7 +42,9 @@ impl Work<'_> {
             let mut intents = draft.into_intents()?;
             intents.extend(deletes.into_iter().flatten());
             Ok(intents)
-        })
+        });
+        self.spend(space.removed().take_work());
+        drafted
     }
 
     /// Writes the [ledger notes](hidden_increments) for the slots of an applied entry. If that was a carrier, the rejoining

@@ -15,7 +15,7 @@ use crate::records::arrival::Arrival;
 /// What became of one command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
-    /// Of each write, in order. Those that were skipped after large replies are missing at the end, and have changed nothing.
+    /// Of each write, in order. Those that were skipped after much work are missing at the end, and have changed nothing.
     Written(Vec<Result<Written, Rejection>>),
     /// A round was proposed to the majority.
     Proposed(Box<Proposed>),

@@ -159,6 +159,12 @@ impl<'a> Draft<'a> {
             .collect()
     }
 
+    /// What its commands have cost, in the unit of [`READ_WORK`](crate::extent::READ_WORK).
+    #[must_use]
+    pub fn work(&self) -> usize {
+        self.effort.spent.get()
+    }
+
     /// Whether the command that ran last has changed something.
     #[must_use]
     pub fn has_written(&self) -> bool {

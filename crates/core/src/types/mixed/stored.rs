@@ -11,7 +11,7 @@ use super::index::{self, Summary};
 use super::remainder::Remainder;
 use super::{Change, Outcome};
 use crate::expiry::Expiry;
-use crate::extent::{Extent, Removals};
+use crate::extent::{Extent, READ_WORK, Removals};
 use crate::intent::{Action, Intent, Parsed, Refusal};
 use crate::state::SlotName;
 use crate::types::bulk::BulkDrop;
@@ -236,6 +236,7 @@ impl<'a> MixedKey<'a> {
             // All rows of a set are read, because a member with a long name is a value.
             while !(kind.is_sequence() && bulk.is_active()) {
                 let rows = self.rows(kind, &span)?;
+                self.space.removed().spend(rows.len() * READ_WORK);
                 for row in &rows {
                     let id = index::id_in(kind, row);
                     let is_element = has_elements && (kind.is_sequence() || !element::is_long(&id));

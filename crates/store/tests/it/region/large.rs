@@ -346,7 +346,7 @@ fn a_redis_write_stops_once_its_values_cannot_fit_into_an_entry() {
 
 #[test]
 fn large_replies_end_a_command_and_split_a_group() {
-    for (level, expected) in [(Level::NINTH, 4_usize), (Level::BOUNDED_REPLIES, 3)] {
+    for (level, expected) in [(Level::NINTH, 4_usize), (Level::BOUNDED_COMMANDS, 1)] {
         let mut regions = two_regions(level);
         let seat = &mut regions.seats[0];
         seat.write(1, &redis("setrange long 6000000 x")).unwrap();
@@ -355,17 +355,17 @@ fn large_replies_end_a_command_and_split_a_group() {
             requests: vec![request(&redis("get long;incr runs")); 4],
         };
         let mut region = Region::open(Arc::clone(seat.engine())).unwrap().unwrap();
-        let pair = [&command, &command];
+        let group = [&command; 4];
         assert!(
             region
-                .apply_if_replies_fit(&pair, Bytes::new())
+                .apply_if_replies_fit(&group, Bytes::new())
                 .unwrap()
                 .is_none()
         );
 
         let alone = region.apply_if_replies_fit(&[&command], Bytes::new());
         let mut outcomes = alone.unwrap().unwrap().outcomes;
-        outcomes.extend(region.apply(&pair, Bytes::new()).unwrap().outcomes);
+        outcomes.extend(region.apply(&group[..2], Bytes::new()).unwrap().outcomes);
         for (index, outcome) in outcomes.into_iter().enumerate() {
             let Outcome::Written(mut written) = outcome else {
                 panic!("the command is a write");
@@ -388,4 +388,34 @@ fn a_backlog_of_counted_deletes_stores_the_same_bytes_with_little_memory() {
     let last = atoll_core::wire::decode_entry(regions.written.last().unwrap()).unwrap();
     assert!(last.operations[0].merging.counts_deletes);
     check_replay(&regions, Kind::Memory, 64 << 10);
+}
+
+/// The numbers belong to the level: nodes of two versions must end a command at the same request.
+#[test]
+fn short_requests_on_large_keys_end_a_command_alike_with_any_memory() {
+    let rejected = vec![provided(Precondition::Absent, document("a", 1, 0))];
+    for (intents, expected) in [
+        (redis("setbit bits 7 1"), 3_usize),
+        (rejected, 131),
+        (redis("incr small"), 200),
+    ] {
+        let mut regions = two_regions(Level::BOUNDED_COMMANDS);
+        regions.write(0, 1, &redis("setrange bits 1000000 x"));
+        regions.write(0, 1, &[document("a", 1000, 0)]);
+        for _ in 0..2 {
+            let requests = vec![request(&intents); 200];
+            let group = regions.apply(
+                0,
+                Command::Write {
+                    now: at(2),
+                    requests,
+                },
+            );
+            let Outcome::Written(written) = &group.outcomes[0] else {
+                panic!("the command is a write");
+            };
+            assert_eq!(written.len(), expected);
+        }
+        check_replay(&regions, Kind::Memory, 64 << 10);
+    }
 }
