@@ -79,6 +79,7 @@ pub fn discount<S: WriteState>(state: &mut S, entry: &Entry) -> Result<(), S::Er
                 fraction: *fraction,
             });
             state.put_slot(&at, slot);
+            state.release_memory()?;
         }
     }
     Ok(())

@@ -509,11 +509,7 @@ impl Operation {
     /// How often it adds to counters.
     #[must_use]
     pub fn additions(&self) -> u32 {
-        let adds = |write: &SlotWrite| u32::from(matches!(write, SlotWrite::Add { .. }));
-        self.writes
-            .without_versions()
-            .map(|write| adds(&write))
-            .sum()
+        self.writes.additions()
     }
 
     /// Whether it deletes the whole value: every write of it deletes.

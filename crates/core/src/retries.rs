@@ -15,7 +15,7 @@ mod versions;
 use std::borrow::Cow;
 use std::sync::Arc;
 
-pub use self::additions::{Addition, additions, uncounted};
+pub use self::additions::{Addition, additions, additions_in, uncounted};
 pub use self::restores::Generation;
 pub(crate) use self::versions::is_mark;
 use crate::counter::Discount;

@@ -16,7 +16,6 @@ use atoll_core::text::Notice;
 use atoll_core::{CollectionName, Key, MemberState, ReplicaId, Timestamp, VersionVector};
 use atoll_store::records::recovery::Recovery;
 use atoll_store::records::retained::Retained;
-use atoll_store::region::Resolution;
 use atoll_store::{Arrival, Catalog, Group, Outcome, Region};
 
 use crate::chunks::{self, BufferedChunks};
@@ -36,7 +35,7 @@ const TAIL_BYTES: usize = 8 << 20;
 /// Commits with new ledger rows that a follower may be behind.
 const NOTICES_MAX: usize = 1024;
 
-/// The ledger rows of one commit; `None` when the state was replaced, and rows came without a notice.
+/// The ledger rows of one commit; `None` when they are too many, or came without a notice because the state was replaced.
 pub type Noticed = Option<Arc<[ConflictId]>>;
 
 /// How far the state is.
@@ -188,7 +187,6 @@ impl Published {
             outcomes,
             arrivals,
             conflicts,
-            resolutions,
             databases,
             pushed,
             chunks,
@@ -212,19 +210,19 @@ impl Published {
             *self.catalog.write().unwrap_or_else(PoisonError::into_inner) =
                 Arc::clone(region.catalog());
         }
-        for conflict in &conflicts {
-            self.metrics.conflict(conflict);
-            self.conflict_rates
-                .count(conflict.collection.as_str(), self.began.elapsed());
+        for (conflict, &count) in &conflicts.created {
+            for _ in 0..count {
+                self.metrics.conflict(conflict);
+                self.conflict_rates
+                    .count(conflict.collection.as_str(), self.began.elapsed());
+            }
         }
-        for Resolution {
-            collection,
-            kind,
-            after_ms,
-        } in &resolutions
-        {
-            self.metrics
-                .resolved(collection.as_str(), kind, Duration::from_millis(*after_ms));
+        for (resolution, &count) in &conflicts.resolved {
+            let after = Duration::from_millis(resolution.after_ms);
+            for _ in 0..count {
+                self.metrics
+                    .resolved(resolution.collection.as_str(), resolution.kind, after);
+            }
         }
         let applied = region.applied();
         if !arrivals.is_empty() || self.progress.borrow().is_outdated(region) {
@@ -254,10 +252,8 @@ impl Published {
         for (text, notice) in texts {
             self.texts.send(&text, notice);
         }
-        if !conflicts.is_empty() && self.noticed.receiver_count() > 0 {
-            let _ = self
-                .noticed
-                .send(Some(conflicts.iter().map(|new| new.id).collect()));
+        if !conflicts.created.is_empty() && self.noticed.receiver_count() > 0 {
+            let _ = self.noticed.send(conflicts.ids().map(Arc::from));
         }
         outcomes
     }

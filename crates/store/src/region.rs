@@ -11,8 +11,8 @@ use std::time::Instant;
 
 use bytes::Bytes;
 
-use atoll_core::state::{BULK_DELETES_MIN, LedgerRow};
-use atoll_core::{CollectionSpec, Level, MemberState, ReplicaId, StoreId, view};
+use atoll_core::state::BULK_DELETES_MIN;
+use atoll_core::{CollectionSpec, Level, MemberState, ReplicaId, StoreId};
 
 use crate::catalog::{Catalog, by_name};
 use crate::command::{Command, Upkeep};
@@ -32,6 +32,7 @@ mod agreeing;
 mod awaiting;
 mod backfill;
 mod command_limit;
+mod conflict_counts;
 mod copying;
 mod counter_gc;
 mod data_types;
@@ -58,8 +59,9 @@ mod tentative;
 mod truncate;
 
 pub use agreeing::Fate;
+pub use conflict_counts::{ConflictCounts, NewConflict, Resolution};
 pub use members::NotChanged;
-pub use outcome::{Group, Merged, NewConflict, Outcome, Output, Proposed, Resolution, Written};
+pub use outcome::{Group, Merged, Outcome, Output, Proposed, Written};
 
 /// A region's state and what it takes to change it.
 pub struct Region {
@@ -360,6 +362,7 @@ impl Region {
             work.log_index.end_run();
             work.group.outcomes.push(outcome);
         }
+        work.count_fresh_rows()?;
         let Work {
             mut tx,
             mut next,
@@ -374,7 +377,6 @@ impl Region {
         next.raft = raft;
         group.damaged.extend(std::mem::take(&mut tx.damage().keys));
         group.pushed = std::mem::take(&mut tx.pushed);
-        report_conflicts(&tx, &catalog, &mut group)?;
         next.ledger_rows = next.ledger_rows.saturating_add_signed(tx.ledger_growth());
         next.idempotency_keys = next.idempotency_keys.saturating_add_signed(tx.key_growth());
 
@@ -603,37 +605,4 @@ impl<'a> Work<'a> {
         }
         Ok(())
     }
-}
-
-fn report_conflicts(
-    tx: &Transaction<'_>,
-    catalog: &Catalog,
-    group: &mut Group,
-) -> Result<(), StoreError> {
-    let verdict = |row: &LedgerRow| Some(view::verdict(&catalog.lens(&row.at.collection)?, row));
-    let resolution = |row: &LedgerRow, kind: &'static str, after_ms: u64| Resolution {
-        collection: row.at.collection.clone(),
-        kind,
-        after_ms,
-    };
-    tx.each_fresh_row(|id, row| {
-        if let Some(verdict) = verdict(row) {
-            group.conflicts.push(NewConflict {
-                id,
-                collection: row.at.collection.clone(),
-                kind: verdict.kind,
-                outcome: verdict.outcome,
-            });
-            if verdict.winner.is_some() {
-                group.resolutions.push(resolution(row, verdict.kind, 0));
-            }
-        }
-    })?;
-    tx.each_settled_row(|row, after_ms| {
-        if let Some(verdict) = verdict(row).filter(|verdict| verdict.winner.is_none()) {
-            group
-                .resolutions
-                .push(resolution(row, verdict.kind, after_ms));
-        }
-    })
 }

@@ -13,6 +13,7 @@ mod entries;
 mod forgotten;
 mod idempotency;
 mod index;
+mod ledger_changes;
 mod ledger_values;
 mod mixed;
 mod overlay;
@@ -20,13 +21,14 @@ mod prune;
 mod records;
 mod resolution;
 mod resolved;
+mod scratch;
 mod slots;
 mod spill;
 mod trim;
 mod twins;
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 use std::ops::{Bound, ControlFlow};
 
 use bytes::Bytes;
@@ -34,7 +36,6 @@ use bytes::Bytes;
 use std::sync::Arc;
 
 use atoll_core::apply::EntryWrite;
-use atoll_core::conflict;
 use atoll_core::content::Content;
 use atoll_core::drops::Drops;
 use atoll_core::expiry::Expires;
@@ -52,6 +53,7 @@ pub(crate) use self::index::Review;
 pub(crate) use self::mixed::Moved;
 pub(crate) use self::overlay::Changes;
 use self::overlay::Overlay;
+pub(crate) use self::scratch::ScratchSet;
 pub(crate) use self::slots::Damage;
 pub(crate) use self::spill::{ITEM_BYTES, Limits};
 use crate::catalog::Catalog;
@@ -66,7 +68,11 @@ pub(crate) struct Transaction<'a> {
     decoded_bytes_max: usize,
     /// The memory of changed records, and of keys and values that [`ITEM_BYTES`] does not cover.
     record_bytes: usize,
-    spilled_rows: Vec<spill::SpilledRows>,
+    /// By how much the spilled changes have grown the ledger.
+    spilled_growth: i64,
+    pub(crate) scratch: scratch::Scratch,
+    /// The IDs of the group's new ledger rows, including some that were removed or rolled back.
+    fresh_rows: ScratchSet,
     /// Set while an entry is applied, so that a spill can update the indexes of Mixed keys.
     pub(crate) catalog: Option<Arc<Catalog>>,
     /// The lists, sorted sets and streams that may have got elements.
@@ -93,12 +99,11 @@ pub(crate) struct Transaction<'a> {
     forgotten: forgotten::Collections,
     records: records::Records,
     pub(crate) mixed: mixed::Before,
-    /// The slots in which the current entry may have hidden increments.
-    pub(crate) hidden_increments: BTreeSet<SlotName>,
+    /// The keys of the slots in which the current entry may have hidden increments.
+    pub(crate) hidden_increments: ScratchSet,
     undo: Vec<Undo>,
-    /// Versions with a conflict that this group replaced, and how many of them before the entry at hand.
-    replaced: Vec<ReplacedVersion>,
-    replaced_before: usize,
+    /// The versions with a conflict that the current entry has replaced.
+    replaced: ScratchSet,
 }
 
 #[derive(Clone)]
@@ -109,16 +114,6 @@ struct CachedRow {
     /// Whether the engine has it.
     stored: bool,
     changed: bool,
-}
-
-/// Hashes stand for the slot, because one entry can replace millions of versions.
-struct ReplacedVersion {
-    row: ConflictId,
-    by: Dot,
-    /// Of the slot, the version and `by`.
-    hash: ConflictId,
-    /// The same for the version's partner.
-    partner_hash: ConflictId,
 }
 
 enum Undo {
@@ -134,7 +129,9 @@ impl<'a> Transaction<'a> {
             base: Overlay::new(base),
             decoded_bytes_max: Limits::DEFAULT.decoded_bytes,
             record_bytes: 0,
-            spilled_rows: Vec::new(),
+            spilled_growth: 0,
+            scratch: scratch::Scratch::default(),
+            fresh_rows: ScratchSet::default(),
             catalog: None,
             pushed: Vec::new(),
             drops: Arc::default(),
@@ -154,10 +151,9 @@ impl<'a> Transaction<'a> {
             forgotten: forgotten::Collections::default(),
             records: records::Records::default(),
             mixed: BTreeMap::new(),
-            hidden_increments: BTreeSet::new(),
+            hidden_increments: ScratchSet::default(),
             undo: Vec::new(),
-            replaced: Vec::new(),
-            replaced_before: 0,
+            replaced: ScratchSet::default(),
         }
     }
 
@@ -204,14 +200,14 @@ impl<'a> Transaction<'a> {
         self.hidden_increments.clear();
         self.mixed.clear();
         self.values.fresh.clear();
-        self.replaced_before = self.replaced.len();
+        self.replaced.clear();
     }
 
     /// Takes back everything since [`Transaction::begin`].
     pub(crate) fn roll_back(&mut self) {
         self.values.fresh.clear();
         self.mixed.clear();
-        self.replaced.truncate(self.replaced_before);
+        self.replaced.clear();
         while let Some(mut step) = self.undo.pop() {
             self.swap(&mut step);
             if matches!(step, Undo::Slot(_)) {
@@ -258,32 +254,6 @@ impl<'a> Transaction<'a> {
         self.entries.get_mut().remove(dot);
     }
 
-    /// Visits the ledger rows that this group made.
-    pub(crate) fn each_fresh_row(
-        &self,
-        mut visit: impl FnMut(ConflictId, &LedgerRow),
-    ) -> Result<(), StoreError> {
-        let spilled = self
-            .spilled_rows
-            .iter()
-            .flat_map(|rows| &rows.fresh)
-            .copied();
-        for id in spilled.chain(self.decoded_fresh_rows()) {
-            if let Some(row) = self.peek_row(id)? {
-                visit(id, &row);
-            }
-        }
-        Ok(())
-    }
-
-    fn decoded_fresh_rows(&self) -> Vec<ConflictId> {
-        let ledger = self.ledger.borrow();
-        let fresh = ledger
-            .iter()
-            .filter(|(_, row)| !row.stored && row.kept.is_some());
-        fresh.map(|(id, _)| *id).collect()
-    }
-
     /// A ledger row, without keeping it at hand.
     fn peek_row(&self, id: ConflictId) -> Result<Option<LedgerRow>, StoreError> {
         let kept = match self.ledger.borrow().get(&id) {
@@ -293,37 +263,9 @@ impl<'a> Transaction<'a> {
         Ok(kept.map(|kept| kept.row))
     }
 
-    /// Ledger rows of which one entry of this group replaced both versions, and how long after the later of
-    /// the two it was written, in milliseconds.
-    pub(crate) fn each_settled_row(
-        &self,
-        mut visit: impl FnMut(&LedgerRow, u64),
-    ) -> Result<(), StoreError> {
-        let mut hashes = Vec::from_iter(self.replaced.iter().map(|version| version.hash));
-        hashes.sort_unstable();
-        let mut settled = Vec::from_iter(&self.replaced);
-        settled.retain(|version| hashes.binary_search(&version.partner_hash).is_ok());
-        settled.sort_unstable_by_key(|version| (version.by, version.row));
-        settled.dedup_by_key(|version| version.row);
-        for version in settled {
-            if let Some(time) = self.with_entry(version.by, |entry| entry.time)?
-                && let Some(row) = self.peek_row(version.row)?
-            {
-                let detected = ledger_row::detected(&row);
-                visit(&row, time.millis().saturating_sub(detected.millis()));
-            }
-        }
-        Ok(())
-    }
-
     /// By how much the number of ledger rows grew.
     pub(crate) fn ledger_growth(&mut self) -> i64 {
-        self.decoded_ledger_growth()
-            + self
-                .spilled_rows
-                .iter()
-                .map(|rows| rows.growth)
-                .sum::<i64>()
+        self.decoded_ledger_growth() + self.spilled_growth
     }
 
     fn decoded_ledger_growth(&mut self) -> i64 {
@@ -604,7 +546,7 @@ impl WriteState for Transaction<'_> {
     fn put_slot(&mut self, at: &SlotName, slot: Slot) {
         self.note_mixed(at);
         if hidden_increments::are_in(&at.path, &slot) {
-            self.hidden_increments.insert(at.clone());
+            self.hidden_increments.insert(slot_key::encode(at));
         }
         self.undo
             .push(Undo::Slot(self.slots.get_mut().put(at, slot)));
@@ -626,12 +568,7 @@ impl WriteState for Transaction<'_> {
             };
             // A version enters history once, when it is replaced; later changes are of its marks.
             if is_new {
-                self.replaced.push(ReplacedVersion {
-                    row: conflict::conflict_id(at, version.dot, partner.dot),
-                    by: version.by,
-                    hash: conflict::conflict_id(at, version.dot, version.by),
-                    partner_hash: conflict::conflict_id(at, partner.dot, version.by),
-                });
+                self.note_replaced(at, version, partner.dot);
             }
             self.due.contested.insert(slot_key);
         }
@@ -646,7 +583,7 @@ impl WriteState for Transaction<'_> {
 
     fn put_ledger_row(&mut self, id: ConflictId, row: &LedgerRow, fresh: bool) {
         if fresh {
-            self.values.fresh.push(id);
+            self.values.fresh.push(&id.0.to_be_bytes());
         }
         let known = self.ledger.get_mut().get(&id).and_then(|r| r.kept.as_ref());
         let kept = KeptRow {

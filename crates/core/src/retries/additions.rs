@@ -3,9 +3,9 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::{Retraction, Twin, TwinState, shares_key, writes_to};
+use super::{Retraction, Twin, TwinState, is_on, shares_key, writes_to};
 use crate::counter::{Contribution, Counter, Discount, Floor, Position};
-use crate::entry::{Entry, SlotWrite};
+use crate::entry::{Entry, Operation, SlotWrite};
 use crate::hlc::Timestamp;
 use crate::ids::{CollectionName, Dot, Key};
 use crate::level::Level;
@@ -50,42 +50,51 @@ pub fn uncounted<S: TwinState>(
     entry: &Entry,
     twin: &Twin,
     stock: &[Addition],
-) -> Result<Vec<Addition>, S::Error> {
-    let (mut own, own_rank) = (additions(state, entry), Rank::of(entry));
-    let Some((theirs, their_rank)) =
-        state.read_entry(twin.dot, |one| (additions(state, one), Rank::of(one)))?
+) -> Result<Box<dyn Iterator<Item = Addition>>, S::Error> {
+    let own_rank = Rank::of(entry);
+    let Some((theirs, their_rank)) = state.read_entry(twin.dot, |one| {
+        (adding(state, one, |_| true), Rank::of(one))
+    })?
     else {
-        let lost = losers(&own, own_rank, stock, Rank::Current(twin.dot));
-        let known = amounts(stock);
+        let mut own = additions(state, entry);
+        let lost = Vec::from_iter(losers(
+            own.iter().cloned(),
+            own_rank,
+            stock.iter().cloned(),
+            Rank::Current(twin.dot),
+        ));
+        let known = amounts(stock.iter().cloned());
         own.retain(|(at, _)| {
-            !known.contains_key(&(&at.collection, &at.key)) && shares_key(state, entry, twin, at)
+            !known.contains_key(&key_of(at)) && shares_key(state, entry, twin, at)
         });
-        own.extend(lost);
-        return Ok(own);
+        return Ok(Box::new(own.into_iter().chain(lost)));
     };
+    let (own, theirs) = (stream(adding(state, entry, |_| true)), stream(theirs));
     if let (Rank::Older(..), Rank::Older(..)) = (own_rank, their_rank) {
         // Regions that are still at level 9 decide this pair too.
-        return Ok(if own_rank < their_rank { theirs } else { own });
+        let later = if own_rank < their_rank { theirs } else { own };
+        return Ok(Box::new(later));
     }
-    Ok(losers(&own, own_rank, &theirs, their_rank))
+    Ok(Box::new(losers(own, own_rank, theirs, their_rank)))
 }
 
 /// For each key that both twins add to, the additions of the twin that comes second.
-fn losers(
-    own: &[Addition],
+fn losers<I: Iterator<Item = Addition> + Clone>(
+    own: I,
     own_rank: Rank,
-    theirs: &[Addition],
+    theirs: I,
     their_rank: Rank,
-) -> Vec<Addition> {
-    let (own_amounts, their_amounts) = (amounts(own), amounts(theirs));
-    let own_counts = |at: &SlotName| {
-        let key = (&at.collection, &at.key);
-        let own = (Reverse(own_amounts.get(&key)?), own_rank);
-        Some(own < (Reverse(their_amounts.get(&key)?), their_rank))
-    };
-    let own_lost = own.iter().filter(|(at, _)| own_counts(at) == Some(false));
-    let their_lost = theirs.iter().filter(|(at, _)| own_counts(at) == Some(true));
-    own_lost.chain(their_lost).cloned().collect()
+) -> impl Iterator<Item = Addition> {
+    let (own_amounts, their_amounts) = (amounts(own.clone()), amounts(theirs.clone()));
+    let all = own
+        .map(|one| (one, false))
+        .chain(theirs.map(|one| (one, true)));
+    all.filter_map(move |(one, is_theirs)| {
+        let key = key_of(&one.0);
+        let own_order = (Reverse(*own_amounts.get(&key)?), own_rank);
+        let own_counts = own_order < (Reverse(*their_amounts.get(&key)?), their_rank);
+        (own_counts == is_theirs).then_some(one)
+    })
 }
 
 pub(super) fn retractions<S: TwinState>(
@@ -140,7 +149,7 @@ fn reset_through_twins<S: TwinState>(
     twins: &[Twin],
 ) -> Result<Vec<Discount>, S::Error> {
     let added = |entry: &Entry| {
-        let all = additions(state, entry).into_iter();
+        let all = stream(adding(state, entry, |operation| is_on(operation, at)));
         Vec::from_iter(all.filter(|(to, _)| to == at).map(|(_, one)| one))
     };
     // A twin that has left the log made the same additions as one that has not.
@@ -249,9 +258,54 @@ fn floor_of(counter: &Counter, twin: Dot, copy: Dot) -> Position {
 /// The additions of an entry, except void ones.
 #[must_use]
 pub fn additions<S: ReadState>(state: &S, entry: &Entry) -> Vec<Addition> {
-    let (Dot { replica, seq }, mut index, mut all) = (entry.version_dot(), 0, Vec::new());
+    additions_in(state, entry, |_| true)
+}
+
+/// The same for some of its operations.
+#[must_use]
+pub fn additions_in<S: ReadState>(
+    state: &S,
+    entry: &Entry,
+    is_wanted: impl Fn(&Operation) -> bool,
+) -> Vec<Addition> {
+    stream(adding(state, entry, is_wanted)).collect()
+}
+
+/// An operation that adds to counters. In a large entry, its writes are shared and stay encoded.
+#[derive(Clone)]
+struct Adding {
+    operation: Operation,
+    dot: Dot,
+    /// The number of additions in the entry's earlier operations.
+    earlier: u32,
+}
+
+fn adding<S: ReadState>(
+    state: &S,
+    entry: &Entry,
+    is_wanted: impl Fn(&Operation) -> bool,
+) -> Vec<Adding> {
+    let (mut all, mut earlier) = (Vec::new(), 0);
     for operation in &entry.operations {
-        for write in operation.writes.stream() {
+        let count = operation.additions();
+        if count > 0 && is_wanted(operation) && !state.is_void(entry, operation) {
+            all.push(Adding {
+                operation: operation.clone(),
+                dot: entry.version_dot(),
+                earlier,
+            });
+        }
+        earlier += count;
+    }
+    all
+}
+
+/// Decodes one operation at a time.
+fn stream(operations: Vec<Adding>) -> impl Iterator<Item = Addition> + Clone {
+    operations.into_iter().flat_map(|one| {
+        let (Dot { replica, seq }, mut index) = (one.dot, one.earlier);
+        let mut all = Vec::<Addition>::new();
+        for write in one.operation.writes.stream() {
             if let SlotWrite::Add {
                 path,
                 delta,
@@ -259,31 +313,27 @@ pub fn additions<S: ReadState>(state: &S, entry: &Entry) -> Vec<Addition> {
             } = &*write
             {
                 index += 1;
-                let (position, delta) = (Position { seq, index }, *delta);
-                if !state.is_void(entry, operation) {
-                    all.push((
-                        operation.slot(path),
-                        Discount {
-                            replica,
-                            position,
-                            delta,
-                            fraction: *fraction,
-                        },
-                    ));
-                }
+                let discount = Discount {
+                    replica,
+                    position: Position { seq, index },
+                    delta: *delta,
+                    fraction: *fraction,
+                };
+                all.push((one.operation.slot(path), discount));
             }
         }
-    }
-    all
+        all
+    })
 }
 
-fn amounts(additions: &[Addition]) -> BTreeMap<(&CollectionName, &Key), i128> {
+fn amounts(additions: impl Iterator<Item = Addition>) -> BTreeMap<(CollectionName, Key), i128> {
     let mut amounts = BTreeMap::new();
-    for (at, addition) in additions
-        .iter()
-        .filter(|(at, _)| !rights::is_gift(&at.path))
-    {
-        *amounts.entry((&at.collection, &at.key)).or_default() += i128::from(addition.delta);
+    for (at, addition) in additions.filter(|(at, _)| !rights::is_gift(&at.path)) {
+        *amounts.entry(key_of(&at)).or_default() += i128::from(addition.delta);
     }
     amounts
+}
+
+fn key_of(at: &SlotName) -> (CollectionName, Key) {
+    (at.collection.clone(), at.key.clone())
 }

@@ -41,6 +41,7 @@ struct Packed {
     last: SlotWrite,
     /// The offsets of the writes, ordered by path.
     by_path: OnceLock<Vec<usize>>,
+    additions: OnceLock<u32>,
     unpacked: OnceLock<Vec<SlotWrite>>,
 }
 
@@ -110,6 +111,19 @@ impl SlotWrites {
         self.stream()
             .take(if has_none { 0 } else { usize::MAX })
             .filter(|write| !stores_version(write))
+    }
+
+    /// The number of additions to counters. Packed writes are decoded for this only once.
+    pub(crate) fn additions(&self) -> u32 {
+        let count = || {
+            self.without_versions()
+                .map(|write| u32::from(matches!(*write, SlotWrite::Add { .. })))
+                .sum::<u32>()
+        };
+        match &self.packed {
+            Some(packed) => *packed.additions.get_or_init(count),
+            None => count(),
+        }
     }
 
     /// The writes to one slot, in order.
@@ -213,6 +227,7 @@ impl SlotWrites {
             first,
             last,
             by_path: OnceLock::new(),
+            additions: OnceLock::new(),
             unpacked: OnceLock::new(),
         };
         SlotWrites {

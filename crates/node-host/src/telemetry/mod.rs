@@ -213,7 +213,6 @@ impl Metrics {
             collection,
             kind,
             outcome,
-            id: _,
         } = new;
         let attributes = [
             KeyValue::new("collection", names.shared(collection.as_str())),

@@ -151,7 +151,6 @@ fn used() -> Metrics {
     metrics.expired(3);
     metrics.access("token", "allowed");
     metrics.conflict(&NewConflict {
-        id: atoll_core::state::ConflictId(1),
         collection: "pages".parse().unwrap(),
         kind: "write-write",
         outcome: "latest-kept",
@@ -349,7 +348,6 @@ fn series_are_bounded() {
         for kind in ["write-write", "create-create", "update-delete"] {
             for outcome in ["latest-kept", "siblings-kept"] {
                 metrics.conflict(&NewConflict {
-                    id: atoll_core::state::ConflictId(1),
                     collection: name.parse().unwrap(),
                     kind,
                     outcome,

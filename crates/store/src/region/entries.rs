@@ -320,8 +320,8 @@ impl Work<'_> {
                 let objections = self.objections(&entry, now)?;
                 let lost = self.lost_renewals(&entry)?;
                 self.apply_whole(&entry)?;
-                let mut hidden = std::mem::take(&mut self.tx.hidden_increments);
-                hidden.retain(|_| entry.changes_data());
+                let hidden = std::mem::take(&mut self.tx.hidden_increments);
+                let has_hidden = !hidden.is_empty() && entry.changes_data();
                 let (origin, carried) =
                     (entry.dot.replica, entry.returns.map(|old| old.dot.replica));
                 self.take_in(&entry);
@@ -336,10 +336,8 @@ impl Work<'_> {
                 }
                 self.apply_decided(&decided, now)?;
                 merged.applied += 1;
-                if let Some(now) =
-                    now.filter(|now| !hidden.is_empty() && self.may_write(*now).is_ok())
-                {
-                    self.note_hidden_increments(now, hidden, origin, carried)?;
+                if let Some(now) = now.filter(|now| has_hidden && self.may_write(*now).is_ok()) {
+                    self.note_hidden_increments(now, &hidden, origin, carried)?;
                 }
                 if let Some(now) = now.filter(|_| !objections.is_empty()) {
                     self.originate_whole(Entry {
@@ -394,6 +392,7 @@ impl Work<'_> {
             false => self.tx.remember_key(&entry)?,
         }
         self.after_entry(&entry)?;
+        self.count_settled_rows(entry.time)?;
         for operation in &entry.operations {
             if operation.collection.is_access() {
                 self.group.access.push(operation.key.clone());

@@ -190,13 +190,15 @@ impl Work<'_> {
     ) {
         let (collection, kind) = (index.collection.clone(), constraint.name());
         match (review.was, review.is) {
-            (None, Some(_)) => self.group.conflicts.push(NewConflict {
-                id: review.id,
-                collection,
-                kind,
-                outcome: "broken",
-            }),
-            (Some(was), None) => self.group.resolutions.push(Resolution {
+            (None, Some(_)) => self.group.conflicts.create(
+                review.id,
+                NewConflict {
+                    collection,
+                    kind,
+                    outcome: "broken",
+                },
+            ),
+            (Some(was), None) => self.group.conflicts.resolve(Resolution {
                 collection,
                 kind,
                 after_ms: time.millis().saturating_sub(was.millis()),

@@ -14,6 +14,7 @@ use prost::Message;
 use super::{Work, Written};
 use crate::command::Request;
 use crate::error::StoreError;
+use crate::records::slot_key;
 use crate::transaction::Retention;
 
 /// Removing a version can leave another twin without a successor. Longer chains wait for the next write.
@@ -126,19 +127,28 @@ impl Work<'_> {
             return Ok(());
         }
         for _ in 0..RETRACTION_ROUNDS {
-            let names = slots
-                .iter()
-                .flat_map(|(root, paths)| paths.iter().map(move |path| root.at(path.clone())));
-            self.tx.catalog = Some(Arc::clone(&self.catalog));
-            let operations = retries::retractions(&self.tx, names, only)?;
-            self.tx.catalog = None;
-            if operations.is_empty() {
+            let (mut after, mut has_retracted) = (Vec::new(), false);
+            while let Some(page) = self.tx.scratch.next_page(&slots, &mut after)? {
+                let names = page
+                    .iter()
+                    .map(|key| slot_key::decode(key))
+                    .collect::<Result<Vec<_>, _>>()?;
+                // For `TwinState::holds_documents`.
+                self.tx.catalog = Some(Arc::clone(&self.catalog));
+                let operations = retries::retractions(&self.tx, names, only)?;
+                self.tx.catalog = None;
+                if !operations.is_empty() {
+                    has_retracted = true;
+                    self.originate_whole(Entry {
+                        operations,
+                        ..self.next_reaction(now)
+                    })?;
+                    self.spill_entries()?;
+                }
+            }
+            if !has_retracted {
                 break;
             }
-            self.originate_whole(Entry {
-                operations,
-                ..self.next_reaction(now)
-            })?;
         }
         Ok(())
     }

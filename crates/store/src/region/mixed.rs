@@ -1,7 +1,5 @@
 //! Runs Redis' commands, and keeps the indexes of Mixed collections. See docs/develop/redis.md.
 
-use std::collections::BTreeSet;
-
 use bytes::Bytes;
 
 use atoll_core::expand::Failure;
@@ -14,7 +12,8 @@ use super::{Output, Work};
 use crate::StoreError;
 use crate::mixed::Space;
 use crate::records::index::Index;
-use crate::transaction::Moved;
+use crate::records::slot_key;
+use crate::transaction::{Moved, ScratchSet};
 
 impl Work<'_> {
     /// The intents that a batch comes to.
@@ -52,23 +51,28 @@ impl Work<'_> {
     pub(super) fn note_hidden_increments(
         &mut self,
         now: Timestamp,
-        slots: BTreeSet<SlotName>,
+        slots: &ScratchSet,
         carrier: ReplicaId,
         carried: Option<ReplicaId>,
     ) -> Result<(), StoreError> {
         if self.catalog.level < Level::READ_MODIFY_WRITES {
             return Ok(());
         }
-        for at in slots {
-            let is_own = |origin: ReplicaId| match Some(origin) == carried {
-                true => carrier == self.me(),
-                false => sweep::responsible(origin, &self.catalog.regions) == Some(self.me()),
-            };
-            let mut entry = self.next_reaction(now);
-            if let Some(note) = hidden_increments::note(&entry, &at, self.tx.slot(&at)?, is_own) {
-                entry.operations.push(note);
-                self.originate_whole(entry)?;
-                self.spill_entries()?;
+        let mut after = Vec::new();
+        while let Some(page) = self.tx.scratch.next_page(slots, &mut after)? {
+            for key in page {
+                let at = slot_key::decode(&key)?;
+                let is_own = |origin: ReplicaId| match Some(origin) == carried {
+                    true => carrier == self.me(),
+                    false => sweep::responsible(origin, &self.catalog.regions) == Some(self.me()),
+                };
+                let mut entry = self.next_reaction(now);
+                if let Some(note) = hidden_increments::note(&entry, &at, self.tx.slot(&at)?, is_own)
+                {
+                    entry.operations.push(note);
+                    self.originate_whole(entry)?;
+                    self.spill_entries()?;
+                }
             }
         }
         Ok(())

@@ -5,11 +5,10 @@ use bytes::Bytes;
 use atoll_core::intent::Rejection;
 use atoll_core::revisions::Answer;
 use atoll_core::revisions::keys::Name;
-use atoll_core::state::ConflictId;
 use atoll_core::text::Notice;
 use atoll_core::{CollectionName, Dot, Key, Timestamp, VersionVector};
 
-use super::NotChanged;
+use super::{ConflictCounts, NotChanged};
 use crate::records::arrival::Arrival;
 
 /// What became of one command.
@@ -124,19 +123,6 @@ pub struct Merged {
     pub refused: usize,
 }
 
-/// A new ledger row, for counting.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NewConflict {
-    /// Its name.
-    pub id: ConflictId,
-    /// Its collection.
-    pub collection: CollectionName,
-    /// Its kind, see [`atoll_core::view::Verdict`].
-    pub kind: &'static str,
-    /// Its outcome, see [`atoll_core::view::Verdict`].
-    pub outcome: &'static str,
-}
-
 /// What one group of commands brought about.
 #[derive(Debug, Default)]
 pub struct Group {
@@ -144,10 +130,8 @@ pub struct Group {
     pub outcomes: Vec<Outcome>,
     /// The entries that it added, in order of arrival. Only the last ones, if they did not all fit into memory.
     pub arrivals: Vec<Arrival>,
-    /// New ledger rows.
-    pub conflicts: Vec<NewConflict>,
-    /// Conflicts that were resolved: by their policy as they arose, or by a write that had seen both.
-    pub resolutions: Vec<Resolution>,
+    /// New and resolved conflicts.
+    pub conflicts: ConflictCounts,
     /// The databases that changed, in collections of type Revisions.
     pub databases: Vec<(CollectionName, Name)>,
     /// The lists and sorted sets that got elements.
@@ -164,15 +148,4 @@ pub struct Group {
     pub access: Vec<Key>,
     /// The collections that were dropped.
     pub dropped: Vec<CollectionName>,
-}
-
-/// A conflict that was resolved, for measuring.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Resolution {
-    /// Its collection.
-    pub collection: CollectionName,
-    /// Its kind, see [`atoll_core::view::Verdict`].
-    pub kind: &'static str,
-    /// How long after the later of its versions, in milliseconds; 0 when a policy decided.
-    pub after_ms: u64,
 }

@@ -223,7 +223,7 @@ impl Work<'_> {
         let conflicts = self.originate_whole(entry)?;
         let hidden = std::mem::take(&mut self.tx.hidden_increments);
         self.retract_twins(now)?;
-        self.note_hidden_increments(now, hidden, self.me(), Some(carried))?;
+        self.note_hidden_increments(now, &hidden, self.me(), Some(carried))?;
         self.note_lost_renewals(now, lost)?;
         let recovery = Arc::make_mut(&mut self.recovery);
         recovery.returned += u64::from(is_of_client);

@@ -7,15 +7,22 @@ use atoll_core::expand::Failure;
 use atoll_core::expiry::parts::ExpiredKey;
 use atoll_core::{Entry, Level, Operation, Timestamp};
 
-use super::Work;
+use super::{ConflictCounts, Work};
 use crate::error::StoreError;
 use crate::records::applied::Applied;
 
 /// How the current draft removes expired keys.
 pub(super) enum Sweeps {
     Final,
-    /// Holds the removal, its large keys, and the position before it, once the draft has met an expired key.
-    Tentative(Option<Box<(Entry, Vec<ExpiredKey>, Applied)>>),
+    /// Holds the removal, once the draft has met an expired key.
+    Tentative(Option<Box<Removal>>),
+}
+
+pub(super) struct Removal {
+    entry: Entry,
+    large: Vec<ExpiredKey>,
+    /// What a rollback of the transaction does not restore.
+    before: (Applied, ConflictCounts),
 }
 
 impl Work<'_> {
@@ -27,20 +34,17 @@ impl Work<'_> {
         if self.catalog.level >= Level::TENTATIVE_SWEEPS {
             self.sweeps = Sweeps::Tentative(None);
         }
-        let (conflicts, resolutions) = (self.group.conflicts.len(), self.group.resolutions.len());
         let damage_met = self.tx.damage().times;
         let drafted = draft(self);
         let Sweeps::Tentative(Some(removal)) = std::mem::replace(&mut self.sweeps, Sweeps::Final)
         else {
             return drafted;
         };
-        let (entry, _, before) = *removal;
+        let Removal { entry, before, .. } = *removal;
         self.tx.roll_back();
         self.tx.forget_entry(entry.dot);
         self.tx.begin();
-        self.next = before;
-        self.group.conflicts.truncate(conflicts);
-        self.group.resolutions.truncate(resolutions);
+        (self.next, self.group.conflicts) = before;
         // The caller rejects a draft that met a corrupt record.
         if drafted.is_err() || self.tx.damage().times > damage_met {
             return drafted;
@@ -67,13 +71,17 @@ impl Work<'_> {
                 operations,
                 ..self.next_entry(now)
             },
-            self.next.clone(),
+            (self.next.clone(), self.group.conflicts.clone()),
         );
         self.try_removal(&entry, &large)?;
         self.next.vector.raise(entry.dot);
         self.next.time = entry.time;
         self.tx.remember(entry.clone());
-        self.sweeps = Sweeps::Tentative(Some(Box::new((entry, large, before))));
+        self.sweeps = Sweeps::Tentative(Some(Box::new(Removal {
+            entry,
+            large,
+            before,
+        })));
         Ok(())
     }
 
@@ -81,7 +89,7 @@ impl Work<'_> {
     pub(super) fn roll_back_draft(&mut self) -> Result<(), StoreError> {
         self.tx.roll_back();
         if let Sweeps::Tentative(Some(removal)) = &self.sweeps {
-            let (entry, large) = (removal.0.clone(), removal.1.clone());
+            let (entry, large) = (removal.entry.clone(), removal.large.clone());
             self.try_removal(&entry, &large)?;
         }
         Ok(())

@@ -4,13 +4,13 @@
 //! in ledger rows when they were resolved, which until then is read from entries. A plain overwrite leaves one old version,
 //! which the next one removes, and never enters the list.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use atoll_core::state::SlotName;
 use atoll_core::{Dot, Slot, VersionVector};
 
-use super::Transaction;
 use super::slots::forget_if_empty;
+use super::{ScratchSet, Transaction};
 use crate::engine::{Batch, Family};
 use crate::error::StoreError;
 use crate::records::due::{self, Progress};
@@ -23,7 +23,7 @@ const VERSIONS_A_SCAN: usize = 256;
 pub(super) struct Due {
     changes: BTreeMap<Vec<u8>, Option<Progress>>,
     /// Keys of slots whose history got a version with a conflict, by the command at hand.
-    pub(super) contested: BTreeSet<Vec<u8>>,
+    pub(super) contested: ScratchSet,
 }
 
 /// What a look goes by.
@@ -61,7 +61,9 @@ impl Transaction<'_> {
             end.first = oldest.seq;
         }
         forget_if_empty(slot);
-        if !slot.is_empty() && !slot.is_due && (!is_tidy(slot) || self.due.contested.contains(key))
+        if !slot.is_empty()
+            && !slot.is_due
+            && (!is_tidy(slot) || self.scratch.contains(&self.due.contested, key)?)
         {
             self.set_due(at, Some(arrival))?;
         }

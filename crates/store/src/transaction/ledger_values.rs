@@ -11,7 +11,8 @@ use atoll_core::content::Class;
 use atoll_core::state::{ConflictId, ReadState, SlotName};
 use atoll_core::{Content, Dot, Quote, Value};
 
-use super::{CachedRow, Transaction};
+use super::ledger_changes::last_id;
+use super::{CachedRow, ScratchSet, Transaction};
 use crate::engine::{Batch, Family, Read as _};
 use crate::error::StoreError;
 use crate::records::ledger_values;
@@ -23,26 +24,32 @@ const QUOTE_BYTES: usize = 40;
 
 #[derive(Default)]
 pub(super) struct Values {
-    /// The rows that the entry at hand has made.
-    pub(super) fresh: Vec<ConflictId>,
+    /// The rows that the entry at hand has made, in order.
+    pub(super) fresh: ScratchSet,
     pub(super) records: HashMap<ConflictId, Vec<u8>>,
 }
 
 impl Transaction<'_> {
     /// What the origin of the entry that was just applied has to quote.
     pub(crate) fn quotes(&self) -> Result<Vec<Quote>, StoreError> {
-        let (mut quotes, mut bytes) = (Vec::new(), 0);
-        for &conflict in &self.values.fresh {
-            // The entry is later than all that its origin has.
-            if let Some(row) = self.peek_row(conflict)?
-                && !row.is_expiry()
-                && let Some(value) = self.value_of(&row.at, row.first.dot, row.classes.0)?
-            {
-                bytes += QUOTE_BYTES + value.media_type().len() + value.data.len();
-                if bytes > QUOTED_BYTES_MAX {
-                    break;
+        if self.values.fresh.is_empty() {
+            return Ok(Vec::new());
+        }
+        let (mut quotes, mut bytes, mut after) = (Vec::new(), 0, Vec::new());
+        while let Some(page) = self.scratch.next_page(&self.values.fresh, &mut after)? {
+            for item in page {
+                let conflict = last_id(&item);
+                // The entry is later than all that its origin has.
+                if let Some(row) = self.peek_row(conflict)?
+                    && !row.is_expiry()
+                    && let Some(value) = self.value_of(&row.at, row.first.dot, row.classes.0)?
+                {
+                    bytes += QUOTE_BYTES + value.media_type().len() + value.data.len();
+                    if bytes > QUOTED_BYTES_MAX {
+                        return Ok(quotes);
+                    }
+                    quotes.push(Quote { conflict, value });
                 }
-                quotes.push(Quote { conflict, value });
             }
         }
         Ok(quotes)
@@ -57,9 +64,13 @@ impl Transaction<'_> {
             .into_iter()
             .map(|quote| (quote.conflict, quote.value))
             .collect();
-        for id in std::mem::take(&mut self.values.fresh) {
-            self.keep_values_of(id, quotes.remove(&id))?;
-            self.spill_if_large()?;
+        let (fresh, mut after) = (std::mem::take(&mut self.values.fresh), Vec::new());
+        while let Some(page) = self.scratch.next_page(&fresh, &mut after)? {
+            for item in page {
+                let id = last_id(&item);
+                self.keep_values_of(id, quotes.remove(&id))?;
+                self.spill_if_large()?;
+            }
         }
         Ok(())
     }

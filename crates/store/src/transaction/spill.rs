@@ -3,7 +3,6 @@
 //! Invariant: spilling changes no result. The nodes of a region differ in memory and grouping, so they spill at different times.
 
 use atoll_core::CollectionName;
-use atoll_core::state::ConflictId;
 
 use super::{Transaction, Undo, slots};
 use crate::engine::{Batch, Engine, Family, Read};
@@ -37,16 +36,9 @@ impl Limits {
     }
 }
 
-/// What one spill did to the ledger.
-pub(super) struct SpilledRows {
-    pub(super) growth: i64,
-    pub(super) fresh: Vec<ConflictId>,
-}
-
 /// What a rollback of the current entry restores, once that entry has spilled.
 pub(super) struct Mark {
-    spills: usize,
-    rows: SpilledRows,
+    ledger_growth: i64,
 }
 
 impl<'a> Transaction<'a> {
@@ -118,26 +110,33 @@ impl<'a> Transaction<'a> {
             let mut undo = std::mem::take(&mut self.undo);
             undo.iter_mut().rev().for_each(|step| self.swap(step));
             let of_entry = undo.iter().filter(|step| matches!(step, Undo::Slot(_)));
-            let rows = self.encode_into_overlay(of_entry.count())?;
+            let growth = self.encode_into_overlay(of_entry.count())?;
             self.before_entry = Some(Mark {
-                spills: self.spilled_rows.len(),
-                rows,
+                ledger_growth: self.spilled_growth + growth,
             });
             self.base.begin()?;
             undo.iter_mut().for_each(|step| self.swap(step));
         }
-        let rows = self.encode_into_overlay(0)?;
-        self.spilled_rows.push(rows);
+        let growth = self.encode_into_overlay(0)?;
+        self.spilled_growth += growth;
         self.forget_decoded();
+        for set in [
+            &mut self.fresh_rows,
+            &mut self.replaced,
+            &mut self.values.fresh,
+            &mut self.due.contested,
+            &mut self.hidden_increments,
+        ] {
+            self.scratch.spill_if_large(set, &self.base)?;
+        }
         Ok(())
     }
 
     pub(super) fn roll_back_spill(&mut self) {
-        if let Some(Mark { spills, rows }) = self.before_entry.take() {
+        if let Some(Mark { ledger_growth }) = self.before_entry.take() {
             self.forget_decoded();
             self.base.roll_back();
-            self.spilled_rows.truncate(spills);
-            self.spilled_rows.push(rows);
+            self.spilled_growth = ledger_growth;
         }
     }
 
@@ -156,17 +155,15 @@ impl<'a> Transaction<'a> {
         Ok(())
     }
 
-    /// The last `undone` writes of slots are not in force.
-    fn encode_into_overlay(&mut self, undone: usize) -> Result<SpilledRows, StoreError> {
+    /// The last `undone` writes of slots are not in force. Returns by how much the ledger grows.
+    fn encode_into_overlay(&mut self, undone: usize) -> Result<i64, StoreError> {
         let mut batch = Batch::new();
         self.slots
             .get_mut()
             .write_temporary(&self.base, undone, &mut batch)?;
         self.encode(&mut batch);
         self.base.write(batch)?;
-        Ok(SpilledRows {
-            growth: self.decoded_ledger_growth(),
-            fresh: self.decoded_fresh_rows(),
-        })
+        self.note_fresh_rows();
+        Ok(self.decoded_ledger_growth())
     }
 }

@@ -1,7 +1,5 @@
 //! Records [twins](atoll_core::retries) as they arrive, and collects the slots in which one may have to be retracted.
 
-use std::collections::BTreeMap;
-
 use atoll_core::idempotency::Application;
 use atoll_core::retries::{self, Addition, Generation, Retraction, Twin, TwinState};
 use atoll_core::state::{ReadState, SlotName, WriteState};
@@ -10,26 +8,18 @@ use atoll_core::{
     CollectionName, DataType, Dot, Entry, Operation, Path, SlotWrite, VersionVector, apply,
 };
 
-use super::Transaction;
+use super::{ScratchSet, Transaction};
 use crate::error::StoreError;
-use crate::records::twins;
+use crate::records::{slot_key, twins};
 
 #[derive(Default)]
 pub(super) struct Twins {
     /// Caches [`twins::VECTOR`]. A write whose context covers the vector replaces all twins by itself.
     vector: Option<VersionVector>,
-    /// The slots of the last entry that need a check, by root.
-    unchecked: BTreeMap<SlotName, Vec<Path>>,
+    /// The keys of the last entry's slots that need a check.
+    unchecked: ScratchSet,
     /// That entry's dot, unless it resets a counter.
     only: Option<Dot>,
-}
-
-impl Twins {
-    fn unchecked_of(&mut self, operation: &Operation) -> &mut Vec<Path> {
-        self.unchecked
-            .entry(operation.slot(&Path::root()))
-            .or_default()
-    }
 }
 
 impl Transaction<'_> {
@@ -46,11 +36,11 @@ impl Transaction<'_> {
         for operation in &entry.operations {
             let context = operation.context.as_ref().unwrap_or(&entry.dependencies);
             // A compaction that has seen all twins may still have missed their retraction.
-            if text::compacts(operation) && !self.twin_vector()?.is_empty() {
-                let piece = operation.writes.last();
-                self.twins
-                    .unchecked_of(operation)
-                    .extend(piece.map(|write| write.path().clone()));
+            if text::compacts(operation)
+                && !self.twin_vector()?.is_empty()
+                && let Some(piece) = operation.writes.last()
+            {
+                self.note_unchecked(&operation.slot(piece.path()))?;
             }
             let has_seen_all = (is_local && operation.context.is_none())
                 || context.covers_all(self.twin_vector()?);
@@ -70,31 +60,35 @@ impl Transaction<'_> {
                             | SlotWrite::Assign { clear: true, .. }
                     )
                 {
-                    let mut below = Vec::new();
-                    self.each_below(&at, &mut |path, slot| {
-                        if !(slot.siblings.is_empty() && slot.counter.is_empty()) {
-                            below.push(path);
+                    self.with_pages_below(&at, |tx, page| {
+                        for (path, slot) in page {
+                            if !(slot.siblings.is_empty() && slot.counter.is_empty()) {
+                                tx.note_unchecked(&at.at(path))?;
+                            }
                         }
+                        Ok(())
                     })?;
-                    self.twins.unchecked_of(operation).extend(below);
                 }
                 if matches!(write, SlotWrite::Reset { .. }) {
                     self.twins.only = None;
                 }
                 if has_twins || !matches!(write, SlotWrite::Add { .. }) {
-                    self.twins.unchecked_of(operation).push(at.path);
+                    self.note_unchecked(&at)?;
                 }
             }
         }
         Ok(())
     }
 
+    fn note_unchecked(&mut self, at: &SlotName) -> Result<(), StoreError> {
+        self.twins.unchecked.insert(slot_key::encode(at));
+        Ok(self
+            .scratch
+            .spill_if_large(&mut self.twins.unchecked, &self.base)?)
+    }
+
     /// The arguments of [`retries::retractions`] for the last admitted entry.
-    pub(crate) fn take_unchecked(&mut self) -> (BTreeMap<SlotName, Vec<Path>>, Option<Dot>) {
-        for paths in self.twins.unchecked.values_mut() {
-            paths.sort_unstable();
-            paths.dedup();
-        }
+    pub(crate) fn take_unchecked(&mut self) -> (ScratchSet, Option<Dot>) {
         (std::mem::take(&mut self.twins.unchecked), self.twins.only)
     }
 
@@ -186,12 +180,11 @@ impl Transaction<'_> {
             }
         }
         let is_restore = Generation::of(named.request).is_some();
-        let mut uncounted = self.superseded_restores(entry, &entry.dependencies)?;
+        let superseded = self.superseded_restores(entry, &entry.dependencies)?;
         if is_restore {
             new.stock = retries::additions(self, entry);
         } else if new.counts && entry.operations.iter().any(|one| is_stock(&one.collection)) {
-            new.stock = retries::additions(self, entry);
-            new.stock.retain(|(at, _)| is_stock(&at.collection));
+            new.stock = retries::additions_in(self, entry, |one| is_stock(&one.collection));
         }
         let (own, mut found) = (new.as_twin(), Vec::new());
         let known = self.applications(&named.key)?;
@@ -206,6 +199,7 @@ impl Transaction<'_> {
         if entry.returns.is_some_and(|returned| returned.repeats) {
             apply::discount(self, entry)?;
         }
+        self.discount_all(superseded)?;
         let has_twins = !found.is_empty();
         for (twin, both_count) in found {
             // Retractions assume that a twin that has left the log wrote the same values, and restores need not.
@@ -215,15 +209,24 @@ impl Transaction<'_> {
             }
             // A concurrent twin is not stable, so every region has it and derives the same discounts.
             if both_count && !entry.dependencies.covers(twin.dot) {
-                uncounted.extend(retries::uncounted(self, entry, &twin, &[])?);
+                let uncounted = retries::uncounted(self, entry, &twin, &[])?;
+                self.discount_all(uncounted)?;
             }
         }
-        for (at, discount) in uncounted {
+        Ok(has_twins)
+    }
+
+    fn discount_all(
+        &mut self,
+        additions: impl IntoIterator<Item = Addition>,
+    ) -> Result<(), StoreError> {
+        for (at, discount) in additions {
             let mut slot = self.slot(&at)?;
             slot.counter.discount_if_present(discount);
             self.put_slot(&at, slot);
+            self.spill_if_large()?;
         }
-        Ok(has_twins)
+        Ok(())
     }
 
     fn link(&mut self, dot: Dot, twin: Twin) -> Result<(), StoreError> {

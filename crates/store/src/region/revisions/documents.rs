@@ -231,19 +231,21 @@ impl Work<'_> {
     fn tell_conflict(&mut self, root: &SlotName, since: Option<u64>, after: &Summary) {
         let collection = root.collection.clone();
         match (since, after.conflict_time) {
-            (None, _) => self.group.conflicts.push(NewConflict {
-                id: conflicts::id(&collection, &root.key),
-                collection,
-                kind: KIND,
-                outcome: OUTCOME,
-            }),
+            (None, _) => self.group.conflicts.create(
+                conflicts::id(&collection, &root.key),
+                NewConflict {
+                    collection,
+                    kind: KIND,
+                    outcome: OUTCOME,
+                },
+            ),
             (Some(since), None) => {
                 let after_ms = self
                     .next
                     .time
                     .millis()
                     .saturating_sub(Timestamp(since).millis());
-                self.group.resolutions.push(Resolution {
+                self.group.conflicts.resolve(Resolution {
                     collection,
                     kind: KIND,
                     after_ms,

@@ -419,3 +419,60 @@ fn short_requests_on_large_keys_end_a_command_alike_with_any_memory() {
         check_replay(&regions, Kind::Memory, 64 << 10);
     }
 }
+
+#[test]
+fn many_conflicts_are_counted_once_with_any_memory() {
+    let mut regions = two_regions(Level::NEWEST);
+    let siblings = spec(
+        "d",
+        DataType::Document,
+        Policy::KeepSiblings,
+        UpdateDelete::UpdateWins,
+    );
+    for place in 0..2 {
+        regions.apply(place, configure(vec![siblings.clone()]));
+        regions.write(place, 1, &[document("a", 1500, place)]);
+    }
+    regions.settle();
+    regions.write(0, 2, &[document("a", 1500, 7)]);
+    for memory_bytes in [64 << 10, 64 << 20] {
+        let mut seat = Seat::new(Kind::Memory, &identity(0));
+        seat.set_memory(memory_bytes);
+        let (mut created, mut resolved) = (0, 0);
+        for group in regions.commands[0].chunks(1) {
+            let conflicts = seat.apply(group).conflicts;
+            created += conflicts.ids().unwrap().len();
+            resolved += conflicts.resolved.values().sum::<u64>();
+        }
+        assert_eq!((created, resolved), (1500, 1500));
+        assert!(seat.state() == regions.seats[0].state());
+    }
+}
+
+#[test]
+fn a_delete_retracts_a_large_retried_write_alike_with_any_memory() {
+    for write in [set_elements(2500), map_fields("increment", 100)] {
+        let mut regions = two_regions(Level::NEWEST);
+        for place in 0..2 {
+            let requests = vec![Request {
+                idempotency: "a".parse().ok(),
+                ..request(std::slice::from_ref(&write))
+            }];
+            regions.apply(
+                place,
+                Command::Write {
+                    now: at(1),
+                    requests,
+                },
+            );
+        }
+        regions.write(
+            0,
+            2,
+            &[intent(write.collection.as_str(), "k", Action::Delete)],
+        );
+        regions.settle();
+        assert!(regions.seats.iter().all(|seat| elements_left(seat) == 0));
+        check_replay(&regions, Kind::Memory, 64 << 10);
+    }
+}
