@@ -151,7 +151,11 @@ impl EntryWrite<'_> {
                 };
                 self.count(state, &at, position, *delta, *fraction)?;
             }
-            SlotWrite::Reset { floors, .. } => self.reset(state, &at, floors)?,
+            SlotWrite::Reset { floors, .. } => {
+                let mut slot = state.slot(&at)?;
+                self.reset(&mut slot, floors);
+                state.put_slot(&at, slot);
+            }
             SlotWrite::Sweep { tombstones, .. } => self.sweep(state, &at, tombstones)?,
             SlotWrite::Collect { sums, .. } => {
                 let mut slot = state.slot(&at)?;
@@ -400,13 +404,7 @@ impl EntryWrite<'_> {
         Ok(())
     }
 
-    fn reset<S: WriteState>(
-        &self,
-        state: &mut S,
-        at: &SlotName,
-        floors: &[Floor],
-    ) -> Result<(), S::Error> {
-        let mut slot = state.slot(at)?;
+    fn reset(&self, slot: &mut Slot, floors: &[Floor]) {
         if self.entry.level >= Level::COUNTER_GC {
             let mut floors = floors.to_vec();
             floors.retain(|floor| slot.counter.has_sum(floor.replica));
@@ -415,7 +413,5 @@ impl EntryWrite<'_> {
         } else {
             slot.counter.reset(floors);
         }
-        state.put_slot(at, slot);
-        Ok(())
     }
 }

@@ -196,6 +196,9 @@ pub trait ReadState {
     fn ledger_row(&self, id: ConflictId) -> Result<Option<LedgerRow>, Self::Error>;
 }
 
+/// Changes the slot of the path at a position, and returns the superseded versions. After `None`, the slot must be discarded.
+pub type Remove<'a> = dyn Fn(usize, &mut Slot) -> Option<Vec<Superseded>> + 'a;
+
 /// Writes it.
 pub trait WriteState: ReadState {
     /// Lets the store move its changes out of memory. A root slot or ledger row must be read again before it is written.
@@ -227,6 +230,20 @@ pub trait WriteState: ReadState {
     /// When the storage fails.
     fn drop_in_bulk(&mut self, _at: &SlotName, _write: EntryWrite<'_>) -> Result<(), Self::Error> {
         Ok(())
+    }
+
+    /// An optimisation: the store may apply `remove` to the slots of any of these sorted, distinct paths below `root`. It then adds the
+    /// superseded versions to their history. Returns which it took, and the caller writes the rest.
+    ///
+    /// # Errors
+    /// When the storage fails.
+    fn remove_in_bulk(
+        &mut self,
+        _root: &SlotName,
+        paths: &[&Path],
+        _remove: &Remove<'_>,
+    ) -> Result<Vec<bool>, Self::Error> {
+        Ok(vec![false; paths.len()])
     }
 
     /// Stores a slot; an empty one is removed.

@@ -356,6 +356,7 @@ impl Region {
                 return Err(StoreError::Engine(EngineError::OverBudget));
             }
             let first_arrival = work.next.arrival + 1;
+            work.tx.first_arrival = Some(first_arrival);
             let outcome = work.apply(command.borrow())?;
             work.tx
                 .prune(&work.next.stable, work.truncates().then_some(first_arrival))?;

@@ -8,6 +8,7 @@
 mod below;
 mod bulk;
 mod bulk_drop;
+mod bulk_remove;
 mod due;
 mod entries;
 mod forgotten;
@@ -42,7 +43,7 @@ use atoll_core::expiry::Expires;
 use atoll_core::lifetime::Outlived;
 use atoll_core::slot::{HistoryEnd, Superseded};
 use atoll_core::state::{
-    BULK_DELETES_MIN, ConflictId, LedgerRow, ReadState, SlotName, SlotPage, WriteState,
+    BULK_DELETES_MIN, ConflictId, LedgerRow, ReadState, Remove, SlotName, SlotPage, WriteState,
 };
 use atoll_core::types::mixed::hidden_increments;
 use atoll_core::{Dot, Entry, Path, Slot, Timestamp, VersionVector};
@@ -77,6 +78,8 @@ pub(crate) struct Transaction<'a> {
     pub(crate) catalog: Option<Arc<Catalog>>,
     /// The lists, sorted sets and streams that may have got elements.
     pub(crate) pushed: Vec<SlotName>,
+    /// Of the current command. `None` in a draft that is thrown away.
+    pub(crate) first_arrival: Option<u64>,
     /// As the catalog has them.
     pub(crate) drops: Arc<Drops>,
     /// The entries before the current one. `None` while the region drafts an entry, which depends on them all.
@@ -134,6 +137,7 @@ impl<'a> Transaction<'a> {
             fresh_rows: ScratchSet::default(),
             catalog: None,
             pushed: Vec::new(),
+            first_arrival: None,
             drops: Arc::default(),
             applied: None,
             bulk_deletes_min: BULK_DELETES_MIN,
@@ -541,6 +545,15 @@ impl WriteState for Transaction<'_> {
 
     fn drop_in_bulk(&mut self, at: &SlotName, write: EntryWrite<'_>) -> Result<(), StoreError> {
         self.drop_elements(at, write)
+    }
+
+    fn remove_in_bulk(
+        &mut self,
+        root: &SlotName,
+        paths: &[&Path],
+        remove: &Remove<'_>,
+    ) -> Result<Vec<bool>, StoreError> {
+        self.remove_uncontested(root, paths, remove)
     }
 
     fn put_slot(&mut self, at: &SlotName, slot: Slot) {

@@ -3,33 +3,129 @@
 use std::borrow::Cow;
 
 use super::EntryWrite;
+use crate::slot::Superseded;
 use crate::state::{SlotName, WriteState};
-use crate::{Path, Slot, SlotWrite, Version};
+use crate::{Content, Level, Path, Slot, SlotWrite, Version};
 
-/// Writes that are offered to the store at once.
-const INSERTS_MAX: usize = 10_240;
+/// Writes that are offered to the store at once. Stored bytes depend on this number.
+const RUN_MAX: usize = 10_240;
+
+/// Consecutive writes of one sort commute, unless they share a slot.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Run {
+    Inserts,
+    Removals,
+}
 
 impl EntryWrite<'_> {
-    /// Consecutive writes that only store a version commute, unless they share a slot.
     pub(super) fn apply_many<S: WriteState>(
         &self,
         state: &mut S,
         index: &mut u32,
     ) -> Result<usize, S::Error> {
-        let (mut pending, mut conflicts) = (Vec::new(), 0);
+        let (mut pending, mut run, mut conflicts) =
+            (Vec::<Cow<'_, SlotWrite>>::new(), None::<Run>, 0);
         for write in self.operation.writes.stream() {
-            let may_insert = may_insert(&write);
-            if !may_insert || pending.len() == INSERTS_MAX {
-                conflicts += self.insert(state, &pending, index)?;
+            let next = self.run_of(&write);
+            if next != run || pending.len() == RUN_MAX {
+                conflicts += self.apply_run(state, run, &mut pending, index)?;
                 pending.clear();
             }
-            if may_insert {
-                pending.push(write);
-            } else {
-                conflicts += self.apply_one(state, &write, index)?;
+            run = next;
+            pending.push(write);
+        }
+        Ok(conflicts + self.apply_run(state, run, &mut pending, index)?)
+    }
+
+    fn run_of(&self, write: &SlotWrite) -> Option<Run> {
+        if may_insert(write) {
+            return Some(Run::Inserts);
+        }
+        let is_removal = matches!(
+            write,
+            SlotWrite::Assign {
+                content: Content::Tombstone,
+                clear: false,
+                ..
+            } | SlotWrite::Reset { .. }
+        );
+        // A narrowed context can conflict with history, and a Document's fields depend on their objects.
+        let is_plain = self.operation.context.is_none() && self.operation.lineage.is_none();
+        (is_removal
+            && is_plain
+            && !write.path().is_root()
+            && self.entry.level >= Level::BULK_DELETES)
+            .then_some(Run::Removals)
+    }
+
+    fn apply_run<S: WriteState>(
+        &self,
+        state: &mut S,
+        run: Option<Run>,
+        writes: &mut [Cow<'_, SlotWrite>],
+        index: &mut u32,
+    ) -> Result<usize, S::Error> {
+        match run {
+            Some(Run::Inserts) => self.insert(state, writes, index),
+            Some(Run::Removals) if writes.len() >= state.bulk_deletes_min() => {
+                self.remove(state, writes, index)
+            }
+            Some(Run::Removals) | None => writes
+                .iter()
+                .map(|write| self.apply_one(state, write, index))
+                .sum(),
+        }
+    }
+
+    fn remove<S: WriteState>(
+        &self,
+        state: &mut S,
+        writes: &mut [Cow<'_, SlotWrite>],
+        index: &mut u32,
+    ) -> Result<usize, S::Error> {
+        writes.sort_by(|a, b| a.path().cmp(b.path()));
+        let slots = Vec::from_iter(writes.chunk_by(|a, b| a.path() == b.path()));
+        let paths = Vec::from_iter(slots.iter().map(|of_slot| of_slot[0].path()));
+        let remove = |position: usize, slot: &mut Slot| self.remove_seen(slots[position], slot);
+        let removed = state.remove_in_bulk(&self.operation.slot(&Path::root()), &paths, &remove)?;
+        let mut conflicts = 0;
+        for (of_slot, is_removed) in slots.iter().zip(removed) {
+            if !is_removed {
+                for write in *of_slot {
+                    conflicts += self.apply_one(state, write, index)?;
+                }
             }
         }
-        Ok(conflicts + self.insert(state, &pending, index)?)
+        Ok(conflicts)
+    }
+
+    /// Applies the removals of one slot, if they can neither create nor resolve a conflict.
+    fn remove_seen(
+        &self,
+        writes: &[Cow<'_, SlotWrite>],
+        slot: &mut Slot,
+    ) -> Option<Vec<Superseded>> {
+        let (seen, own, mut superseded) = (self.context(), self.entry.version_dot(), Vec::new());
+        for write in writes {
+            if let SlotWrite::Reset { floors, .. } = &**write {
+                self.reset(slot, floors);
+                continue;
+            }
+            if !slot.history.iter().all(|end| seen.covers(end.last)) {
+                return None;
+            }
+            for version in std::mem::take(&mut slot.siblings) {
+                if version.dot == own
+                    || !seen.covers(version.dot)
+                    || version.conflict.partner.is_some()
+                {
+                    return None;
+                }
+                superseded.push(version.superseded(own));
+            }
+            slot.insert(self.version(write));
+        }
+        Some(superseded)
     }
 
     fn insert<S: WriteState>(
@@ -38,9 +134,6 @@ impl EntryWrite<'_> {
         writes: &[Cow<'_, SlotWrite>],
         index: &mut u32,
     ) -> Result<usize, S::Error> {
-        if writes.is_empty() {
-            return Ok(0);
-        }
         let paths = Vec::from_iter(writes.iter().map(|write| SlotWrite::path(write.as_ref())));
         let make = |position: usize| Slot {
             siblings: vec![self.version(&writes[position])],

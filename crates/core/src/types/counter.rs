@@ -150,7 +150,16 @@ pub(super) fn count<S: ReadState>(
 
 /// Forgets what was counted at `path`.
 pub(super) fn clear<S: ReadState>(keyed: &Keyed<'_, S>, path: &Path) -> Writes<S> {
-    let floors = keyed.slot(path)?.counter.floors();
+    clear_slot(keyed, path, &keyed.slot(path)?)
+}
+
+/// [`clear`] for a slot that has been read.
+pub(super) fn clear_slot<S: ReadState>(
+    keyed: &Keyed<'_, S>,
+    path: &Path,
+    slot: &Slot,
+) -> Writes<S> {
+    let floors = slot.counter.floors();
     let unseen = |f: &Floor| !keyed.has_seen(Dot::new(f.replica, f.position.seq));
     if keyed.narrowed && floors.iter().any(unseen) {
         let problem = "the counter has changed since the context was read; read it again";

@@ -202,17 +202,39 @@ fn clear<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
     let mut removals = Removals::new(keyed.entry.level, keyed.state.bulk_deletes_min());
     let mut previous: Option<Vec<u8>> = None;
     let mut outcome: Result<(), Failure<S::Error>> = Ok(());
-    keyed.each_below(&Path::root(), &mut |path, _| {
-        let field = path.segments().swap_remove(0);
-        if outcome.is_ok() && previous.as_ref() != Some(&field) {
-            outcome = remove(keyed, &String::from_utf8_lossy(&field), false, &mut writes).and_then(
-                |()| {
-                    removals
-                        .take_from(&mut writes, &total)
-                        .map_err(Failure::Rejected)
-                },
-            );
-            previous = Some(field);
+    let mut remove_slot = |path: Path, slot: Slot| -> Result<(), Failure<S::Error>> {
+        let mut segments = path.segments();
+        let kind = segments
+            .get(1)
+            .and_then(|kind| FieldKind::from_segment(kind));
+        let (depth, field) = (segments.len(), segments.swap_remove(0));
+        let name = String::from_utf8_lossy(&field);
+        let is_new = previous.as_ref() != Some(&field);
+        match (kind, depth) {
+            // Earlier levels fix another order of a field's writes.
+            _ if keyed.entry.level < Level::BULK_DELETES => {
+                if is_new {
+                    remove(keyed, &name, false, &mut writes)?;
+                    previous = Some(field.clone());
+                }
+            }
+            (Some(FieldKind::Register), 2) if keyed.sees_live(&slot) => {
+                writes.push(keyed.assign(path, &slot, Content::Tombstone));
+            }
+            (Some(FieldKind::Counter), 2) => {
+                writes.extend(counter::clear_slot(keyed, &path, &slot)?);
+            }
+            (Some(FieldKind::Set), _) if is_new => {
+                writes.extend(set::clear(keyed, &place(&name, FieldKind::Set))?);
+                previous = Some(field.clone());
+            }
+            _ => {}
+        }
+        Ok(removals.take_from(&mut writes, &total)?)
+    };
+    keyed.each_below(&Path::root(), &mut |path, slot| {
+        if outcome.is_ok() {
+            outcome = remove_slot(path, slot);
         }
     })?;
     keyed.removals.set(removals);

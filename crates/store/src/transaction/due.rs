@@ -177,7 +177,7 @@ impl Due {
 }
 
 /// Whether it holds no more than a plain overwrite leaves.
-fn is_tidy(slot: &Slot) -> bool {
+pub(super) fn is_tidy(slot: &Slot) -> bool {
     match &slot.history[..] {
         [] => !slot.is_deleted() && !slot.has_deleted_counter(),
         [end] => end.first == end.last.seq && slot.has_live_sibling(),

@@ -142,7 +142,11 @@ impl<'a> Overlay<'a> {
         Ok(Some(newer))
     }
 
-    fn changed(&self, family: Family, key: &[u8]) -> Result<Option<Option<Bytes>>, EngineError> {
+    pub(super) fn changed(
+        &self,
+        family: Family,
+        key: &[u8],
+    ) -> Result<Option<Option<Bytes>>, EngineError> {
         let mut newest_first = self.layers.iter().rev();
         newest_first
             .find_map(|layer| layer.stage.get(family, key).transpose())

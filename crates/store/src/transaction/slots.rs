@@ -14,6 +14,7 @@ use atoll_core::revisions::keys;
 use atoll_core::state::SlotName;
 
 use super::ITEM_BYTES;
+use super::overlay::Overlay;
 use crate::engine::{Batch, Family, Read};
 use crate::error::StoreError;
 use crate::records::{BadRecord, expiry, number, slot, slot_key};
@@ -194,14 +195,15 @@ impl Slots {
     /// Before a spill: encodes what the current command still needs to know, except for its last `undone` writes.
     pub(super) fn write_temporary(
         &mut self,
-        base: &dyn Read,
+        base: &Overlay<'_>,
         undone: usize,
         batch: &mut Batch,
     ) -> Result<(), StoreError> {
         for Overwritten { key, times } in self.count_writes(self.written.len() - undone) {
             let key = [UNPRUNED, &key[..]].concat();
             let earlier = base
-                .get(Family::Meta, &key)?
+                .changed(Family::Meta, &key)?
+                .flatten()
                 .map_or(Ok(0), |count| decode_times(&count))?;
             batch.put(
                 Family::Meta,

@@ -125,6 +125,8 @@ pub(super) trait Stored {
 const REMOVED_MAX: u64 = 1_000_000;
 /// Rows that a delete reads at once.
 const PAGE_ROWS: usize = 4096;
+/// Of the IDs that the delete of a large key sorts at once, so that all regions visit the slots in their stored order.
+const SORTED_BYTES: usize = 8 << 20;
 static ONE_STRING: [index::Part; 1] = [index::Part {
     length: 1,
     first: Bytes::new(),
@@ -227,6 +229,9 @@ impl<'a> MixedKey<'a> {
                 );
                 return Err(crate::intent::Rejection::TooLarge(problem).into());
             }
+            let is_sorted = !has_elements
+                && level >= Level::BULK_DELETES
+                && part.length >= self.space.bulk_deletes_min() as u64;
             let mut span = Span {
                 to: index::after(&part.last),
                 from: part.first,
@@ -234,35 +239,55 @@ impl<'a> MixedKey<'a> {
                 count: PAGE_ROWS,
             };
             // All rows of a set are read, because a member with a long name is a value.
-            while !(kind.is_sequence() && bulk.is_active()) {
-                let rows = self.rows(kind, &span)?;
-                self.space.removed().spend(rows.len() * READ_WORK);
-                for row in &rows {
-                    let id = index::id_in(kind, row);
-                    let is_element = has_elements && (kind.is_sequence() || !element::is_long(&id));
-                    if is_element && bulk.is_active() {
-                        continue;
+            while span.count > 0 && !(kind.is_sequence() && bulk.is_active()) {
+                for page in self.next_ids(kind, &mut span, is_sorted)?.chunks(PAGE_ROWS) {
+                    for id in page {
+                        let is_element =
+                            has_elements && (kind.is_sequence() || !element::is_long(id));
+                        if is_element && bulk.is_active() {
+                            continue;
+                        }
+                        let path = kind.path(id);
+                        if edited.contains(&path) {
+                            continue;
+                        }
+                        let slot = self.slot(path.clone())?;
+                        if !bulk.absorbs(&path, &slot) {
+                            Edit::replacing(id.clone(), None).write(kind, &path, &slot, writes);
+                        }
                     }
-                    let path = kind.path(&id);
-                    if edited.contains(&path) {
-                        continue;
-                    }
-                    let slot = self.slot(path.clone())?;
-                    if !bulk.absorbs(&path, &slot) {
-                        Edit::replacing(id, None).write(kind, &path, &slot, writes);
-                    }
+                    removals.take_from(writes, self.space.removed())?;
                 }
-                removals.take_from(writes, self.space.removed())?;
-                let Some(last) = rows.get(PAGE_ROWS - 1) else {
-                    break;
-                };
-                span.pass(last);
             }
         }
         bulk.finish(Path::root(), writes);
         // A draft holds the lists of all its keys at once. The root needs up to two more writes.
         writes.shrink_to(writes.len() + 2);
         Ok(removals)
+    }
+
+    /// Takes one page of IDs from the span, or many if they are to be sorted. At the end, the span's count becomes 0.
+    fn next_ids(&self, kind: Kind, span: &mut Span, is_sorted: bool) -> Outcome<Vec<Bytes>> {
+        let (mut ids, mut bytes) = (Vec::new(), 0);
+        while span.count > 0 && bytes < SORTED_BYTES {
+            let rows = self.rows(kind, span)?;
+            self.space.removed().spend(rows.len() * READ_WORK);
+            for row in &rows {
+                // Each ID also keeps the allocation of its row.
+                bytes += 64 + row.len();
+                ids.push(index::id_in(kind, row));
+            }
+            if let Some(last) = rows.get(PAGE_ROWS - 1) {
+                span.pass(last);
+            } else {
+                span.count = 0;
+            }
+            if !is_sorted {
+                return Ok(ids);
+            }
+        }
+        ids.sort_unstable();
+        Ok(ids)
     }
 
     fn write(

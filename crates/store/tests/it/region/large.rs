@@ -476,3 +476,50 @@ fn a_delete_retracts_a_large_retried_write_alike_with_any_memory() {
         check_replay(&regions, Kind::Memory, 64 << 10);
     }
 }
+
+#[test]
+fn deleting_many_values_or_counters_in_one_pass_stores_what_single_writes_store() {
+    let (pairs, map_delete) = (numbers(2400, 1), vec![intent("m", "k", Action::Delete)]);
+    let of_map = |operation: &str| {
+        [
+            vec![map_fields(operation, 1200)],
+            vec![map_fields(operation, 1)],
+            map_delete.clone(),
+        ]
+    };
+    for [fill, concurrent, delete] in [
+        [
+            format!("hset k {pairs};hincrby k 8 1").as_str(),
+            "hset k 6 x",
+            "del k",
+        ]
+        .map(redis),
+        [format!("zadd k {pairs}").as_str(), "zincrby k 1 7", "del k"].map(redis),
+        of_map("put"),
+        of_map("increment"),
+    ] {
+        let mut regions = two_regions(Level::BULK_DELETES);
+        // This region writes each slot separately, and its replay does not.
+        regions.seats[1].set_bulk_deletes_min(usize::MAX);
+        regions.write(0, 1, &fill);
+        stabilize(&mut regions);
+        regions.write(1, 2, &concurrent);
+        regions.write(0, 3, &delete);
+        regions.settle();
+        assert!(shown(&**regions.seats[0].engine()) == shown(&**regions.seats[1].engine()));
+        check_replay(&regions, Kind::Memory, 256 << 10);
+    }
+}
+
+#[test]
+fn a_rejected_batch_undoes_its_delete_of_many_values() {
+    let mut regions = two_regions(Level::BULK_DELETES);
+    regions.write(0, 1, &[map_fields("put", 1200)]);
+    let before = regions.seats[0].state();
+    let batch = [
+        intent("m", "k", Action::Delete),
+        provided(Precondition::Present, document("absent", 1, 0)),
+    ];
+    assert!(regions.seats[0].write(2, &batch).is_err());
+    assert!(regions.seats[0].state() == before);
+}
