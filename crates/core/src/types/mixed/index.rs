@@ -72,7 +72,8 @@ impl Indexed {
             return Some(Indexed::default());
         }
         let id = element::id_in(path);
-        let row = row(kind, &id, &Element::of(kind, &id, slot)?.value);
+        let Element { name, value } = Element::of(kind, &id, slot)?;
+        let row = row(kind, &name, &value);
         Some(Indexed {
             digest: digest(&row, slot),
             row,
@@ -101,18 +102,22 @@ pub fn after(row: &[u8]) -> Bytes {
     [row, &[0]].concat().into()
 }
 
-pub(super) fn row(kind: Kind, id: &Bytes, value: &[u8]) -> Bytes {
+/// A list's row is its whole position, because the id of a long one ends with a digest and does not keep the order.
+pub(super) fn row(kind: Kind, name: &Bytes, value: &[u8]) -> Bytes {
+    let id = element::id(name);
     let head = match kind {
-        Kind::String | Kind::List | Kind::Stream | Kind::StreamEnd => return id.clone(),
-        Kind::Hash | Kind::Set => spread(id),
+        Kind::List => return Bytes::copy_from_slice(name),
+        Kind::String | Kind::Stream | Kind::StreamEnd => return id,
+        Kind::Hash | Kind::Set => spread(&id),
         Kind::SortedSet => numbers::score_order(numbers::float(value).unwrap_or_default()),
     };
-    [&head.to_be_bytes()[..], id].concat().into()
+    [&head.to_be_bytes()[..], &id[..]].concat().into()
 }
 
 pub(super) fn id_in(kind: Kind, row: &Bytes) -> Bytes {
     match kind {
-        Kind::String | Kind::List | Kind::Stream | Kind::StreamEnd => row.clone(),
+        Kind::List => element::id(row),
+        Kind::String | Kind::Stream | Kind::StreamEnd => row.clone(),
         Kind::Hash | Kind::Set | Kind::SortedSet => row.slice(row.len().min(8)..),
     }
 }

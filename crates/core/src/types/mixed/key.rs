@@ -56,9 +56,9 @@ struct Edited {
 impl Changes {
     fn rows(&mut self, kind: Kind) -> &BTreeSet<Bytes> {
         self.rows.get_or_insert_with(|| {
-            let edited = self.edited.iter();
+            let edited = self.edited.values();
             edited
-                .filter_map(|(id, one)| Some(index::row(kind, id, one.value.as_ref()?)))
+                .filter_map(|one| Some(index::row(kind, &one.edit.name, one.value.as_ref()?)))
                 .collect()
         })
     }
@@ -244,9 +244,13 @@ impl<'a> KeyDraft<'a> {
             length.saturating_sub(usize::from(before.is_some())) + usize::from(value.is_some());
         if let Some(rows) = &mut changes.rows {
             if let Some(before) = before {
-                rows.remove(&index::row(kind, &id, before));
+                rows.remove(&index::row(kind, &edit.name, before));
             }
-            rows.extend(value.as_ref().map(|value| index::row(kind, &id, value)));
+            rows.extend(
+                value
+                    .as_ref()
+                    .map(|value| index::row(kind, &edit.name, value)),
+            );
         }
         let edited = Edited { edit, value };
         let bytes = edited.assigned_bytes();

@@ -11,6 +11,7 @@ const STEP: u64 = 1 << 16;
 pub(super) const PARTS_MAX: u64 = 1_000_000;
 /// Not zero, so there is room between a position and any that begins with it.
 const LAST_BYTE: u8 = 0x80;
+/// Before [`Level::DENSE_POSITIONS`].
 const BYTES_MAX: usize = 512;
 /// The last bytes of positions that end with a [`Pattern`].
 const STRAIGHT: u8 = 0x81;
@@ -98,7 +99,9 @@ fn predicted(before: &[u8], after: &[u8], drawn: u64) -> Option<Bytes> {
         })
     };
     let shared = before.iter().zip(after).take_while(|(a, b)| a == b).count();
-    let width = (shared.max(size_of::<u64>())..BYTES_MAX).find(|width| {
+    // `approach` halves the gap at most 31 times, so four bytes beyond the longer neighbour always have room.
+    let widest = before.len().max(after.len()) + size_of::<u32>();
+    let width = (shared.max(size_of::<u64>())..=widest).find(|width| {
         let [low, high] = ends(*width);
         low < approach(&low, &high)
     })?;
@@ -113,7 +116,7 @@ fn predicted(before: &[u8], after: &[u8], drawn: u64) -> Option<Bytes> {
     position.extend(newer.depth.saturating_add(1).to_be_bytes());
     position.extend(streak.to_be_bytes());
     position.push(if is_zigzag { ZIGZAG } else { STRAIGHT });
-    (position.len() <= BYTES_MAX).then(|| position.into())
+    Some(position.into())
 }
 
 impl Pattern {
@@ -162,6 +165,18 @@ mod tests {
                 ends[replaced] = new;
             }
         }
+    }
+
+    #[test]
+    fn inserts_on_random_sides_always_find_room() {
+        let mut dice = atoll_dice::Dice::new(3);
+        let mut ends = Vec::from_iter(all(dice.draw()).take(2));
+        for _ in 0..10_000 {
+            let new = predicted(&ends[0], &ends[1], dice.draw()).unwrap();
+            assert!(ends[0] < new && new < ends[1]);
+            ends[dice.index(2)] = new;
+        }
+        assert!((BYTES_MAX..2500).contains(&ends[0].len()));
     }
 
     #[test]

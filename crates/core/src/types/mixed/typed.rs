@@ -106,7 +106,7 @@ impl TypedKey {
 
     fn insert(&mut self, name: Bytes, value: Bytes) {
         let id = element::id(&name);
-        self.rows.insert(index::row(self.kind, &id, &value));
+        self.rows.insert(index::row(self.kind, &name, &value));
         self.elements.insert(id, Element { name, value });
     }
 

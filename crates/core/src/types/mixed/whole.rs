@@ -23,7 +23,7 @@ pub(in crate::types) struct Whole {
 }
 
 impl Whole {
-    /// Of slots in path order, which is that of kinds, and of positions.
+    /// Of slots in path order, which is that of kinds, and of all but very long positions.
     pub(super) fn of(slots: &[(Path, Slot)]) -> Option<Whole> {
         let live = slots.iter().filter(|(_, slot)| element::is_live(slot));
         let kind = live.clone().find_map(|(path, _)| Kind::of(path))?.shown();
@@ -35,9 +35,13 @@ impl Whole {
         let shown = live.filter(|(path, _)| Kind::of(path) == Some(kind));
         let elements =
             shown.filter_map(|(path, slot)| Element::of(kind, &element::id_in(path), slot));
+        let mut elements = Vec::from_iter(elements);
+        if kind == Kind::List {
+            elements.sort_by(|a, b| a.name.cmp(&b.name));
+        }
         Some(Whole {
             kind,
-            elements: elements.collect(),
+            elements,
             last_id,
         })
     }

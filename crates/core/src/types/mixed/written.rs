@@ -21,7 +21,11 @@ pub(super) fn describe(write: &SlotWrite, dot: Dot) -> Option<Written> {
     if let WriteEffect::Set(value) = &mut effect {
         if element::is_long(&name) {
             let length = usize::try_from(value.data.try_get_u64().ok()?).ok()?;
-            name = value.data.split_to(length.min(value.data.len()));
+            let whole = value.data.split_to(length.min(value.data.len()));
+            // A removal has only the id, and must name the same list element.
+            if kind != Kind::List {
+                name = whole;
+            }
         }
         *value = if kind == Kind::Stream {
             let words = stream::fields(&Element {

@@ -6,7 +6,7 @@ use super::Arguments;
 use crate::Level;
 use crate::types::mixed::fault::{NO_FLOAT, SYNTAX, demand};
 use crate::types::mixed::key::KeyDraft;
-use crate::types::mixed::{Draft, Kind, Outcome, Reply, Span, element, index, numbers};
+use crate::types::mixed::{Draft, Kind, Outcome, Reply, Span, index, numbers};
 
 /// Whole numbers up to here add up exactly as doubles.
 const EXACT: f64 = 1e15;
@@ -121,7 +121,7 @@ pub(super) fn rank(draft: &mut Draft<'_>, args: &mut Arguments<'_>) -> Outcome<R
             Reply::Nil
         });
     };
-    let row = index::row(Kind::SortedSet, &element::id(member), &score);
+    let row = index::row(Kind::SortedSet, member, &score);
     let rank = key.count(match args.is("rev") {
         true => Span {
             from: index::after(&row),
