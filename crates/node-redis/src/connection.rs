@@ -34,6 +34,8 @@ pub(crate) struct Connection {
     /// The start of the first command that timed out waiting for the session.
     pub(crate) lagging_since: Option<Instant>,
     parser: Parser,
+    /// The reply to the command that the parser is discarding.
+    rejection: Option<String>,
     share: Share,
     /// Of the commands that are being answered.
     group_bytes: usize,
@@ -56,6 +58,7 @@ impl Connection {
             subscriptions: None,
             lagging_since: None,
             parser: Parser::default(),
+            rejection: None,
             group_bytes: 0,
         };
         if let Err(Refused::Error(last_words)) = connection.converse(ended).await {
@@ -76,6 +79,13 @@ impl Connection {
             }
             self.group_bytes = 0;
             if let Err(error) = self.reserve(0) {
+                // Whole commands free their memory by running, and nothing is read meanwhile.
+                let may_run = matches!(has_more, Ok(true))
+                    && self.socket.output.private_bytes() <= memory::UNCOUNTED_BYTES;
+                if may_run || (has_more.is_ok() && self.discard_upload(error)) {
+                    self.socket.send().await?;
+                    continue;
+                }
                 return Err(self.reject_input(error));
             }
             if has_more? {
@@ -109,7 +119,11 @@ impl Connection {
                 return Ok(false);
             };
             self.group_bytes += memory::bytes_of(&words);
-            group.push(refusals::call(words));
+            group.push(
+                self.rejection
+                    .take()
+                    .map_or_else(|| refusals::call(words), Err),
+            );
         }
         Ok(true)
     }
@@ -123,9 +137,34 @@ impl Connection {
             .hold(unanswered + subscribed + self.socket.output.private_bytes() + more_bytes)
     }
 
+    /// Frees the queued transaction, or else the command that is arriving, which then fails in its turn. Returns whether there was one.
+    fn discard_upload(&mut self, error: MemoryError) -> bool {
+        let Refused::Error(why) = Refused::from(DataError::from(error)) else {
+            return false;
+        };
+        if self.transaction.queued() > 0 {
+            self.transaction.reject(why.into_owned());
+            return true;
+        }
+        // The rest of a pipeline may rely on a command that changes the connection, such as `WATCH` or `SELECT`.
+        let command = self
+            .parser
+            .unfinished()
+            .and_then(|name| Command::named(name));
+        let may_fail = command.is_some_and(|one| {
+            one.effect != Effect::Node || matches!(one.name, "echo" | "ping" | "publish" | "script")
+        });
+        if may_fail {
+            self.parser.discard();
+            self.rejection = Some(why.into_owned());
+        }
+        may_fail
+    }
+
     /// Discards the commands that have not run. The client gets its pending replies and an error, if those fit.
     fn reject_input(&mut self, error: MemoryError) -> Refused {
         (self.socket.input, self.parser, self.transaction) = Default::default();
+        self.socket.expect_upload();
         let closed = self.count_memory().err();
         closed.unwrap_or_else(|| DataError::from(error).into())
     }

@@ -12,6 +12,8 @@ const WORDS_MAX: usize = 250_000;
 /// Enough for a JWT.
 const STRANGER_BYTES_MAX: usize = 32 << 10;
 const UNBALANCED: &str = "unbalanced quotes in request";
+const WRONG_LENGTH: &str =
+    "a value does not match its declared length; count bytes, not characters";
 
 /// What follows `Protocol error:`. Nothing can be read after it.
 type Parsed<T> = Result<T, String>;
@@ -20,6 +22,9 @@ type Parsed<T> = Result<T, String>;
 pub(crate) struct Parser {
     words: Vec<Bytes>,
     missing: usize,
+    is_discarding: bool,
+    /// What remains of the value that is being discarded.
+    unread_bytes: Option<usize>,
     /// Of `words`.
     pub(crate) bytes: usize,
     /// Whether the client has yet to sign in.
@@ -27,7 +32,7 @@ pub(crate) struct Parser {
 }
 
 impl Parser {
-    /// The words of the next command, at least one; `None` until all of it has come.
+    /// The words of the next command, at least one unless it was discarded; `None` until all of it has come.
     pub(crate) fn next(&mut self, input: &mut BytesMut) -> Parsed<Option<Vec<Bytes>>> {
         while self.missing == 0 {
             if input.starts_with(&[0x16, 0x03]) {
@@ -46,6 +51,13 @@ impl Parser {
             }
         }
         while self.missing > 0 {
+            if self.is_discarding {
+                if !self.skip_word(input)? {
+                    return Ok(None);
+                }
+                self.missing -= 1;
+                continue;
+            }
             let Some(word) = self.word(input)? else {
                 return Ok(None);
             };
@@ -53,8 +65,40 @@ impl Parser {
             self.words.push(word);
             self.missing -= 1;
         }
-        self.bytes = 0;
+        (self.bytes, self.is_discarding) = (0, false);
         Ok(Some(std::mem::take(&mut self.words)))
+    }
+
+    /// The name of the command that has arrived in part.
+    pub(crate) fn unfinished(&self) -> Option<&Bytes> {
+        self.words.first()
+    }
+
+    /// Frees that command. [`Parser::next`] skips the rest of it.
+    pub(crate) fn discard(&mut self) {
+        (self.words, self.bytes, self.is_discarding) = (Vec::new(), 0, true);
+    }
+
+    /// Returns whether the word has ended.
+    fn skip_word(&mut self, input: &mut BytesMut) -> Parsed<bool> {
+        if self.unread_bytes.is_none() {
+            self.unread_bytes = self.header(input)?.map(|(start, length)| start + length);
+        }
+        let Some(unread) = self.unread_bytes else {
+            return Ok(false);
+        };
+        let skipped = unread.min(input.len());
+        input.advance(skipped);
+        self.unread_bytes = Some(unread - skipped);
+        if input.len() < 2 {
+            return Ok(false);
+        }
+        if !input.starts_with(b"\r\n") {
+            return Err(WRONG_LENGTH.into());
+        }
+        input.advance(2);
+        self.unread_bytes = None;
+        Ok(true)
     }
 
     fn begin(&mut self, digits: &[u8]) -> Parsed<()> {
@@ -65,7 +109,8 @@ impl Parser {
         Ok(())
     }
 
-    fn word(&self, input: &mut BytesMut) -> Parsed<Option<Bytes>> {
+    /// Where the next word starts, and its length.
+    fn header(&self, input: &[u8]) -> Parsed<Option<(usize, usize)>> {
         let Some(line) = line(input)? else {
             return Ok(None);
         };
@@ -82,14 +127,18 @@ impl Parser {
         if self.bytes + length > REQUEST_BYTES_MAX {
             return Err("the command is too large; split it into parts of at most 16 MiB".into());
         }
-        let end = line.len() + length + 2;
-        let Some(word) = input.get(line.len()..end) else {
+        Ok(Some((line.len(), length)))
+    }
+
+    fn word(&self, input: &mut BytesMut) -> Parsed<Option<Bytes>> {
+        let Some((start, length)) = self.header(input)? else {
             return Ok(None);
         };
-        let word = Bytes::copy_from_slice(
-            word.strip_suffix(b"\r\n")
-                .ok_or("a value does not match its declared length; count bytes, not characters")?,
-        );
+        let end = start + length + 2;
+        let Some(word) = input.get(start..end) else {
+            return Ok(None);
+        };
+        let word = Bytes::copy_from_slice(word.strip_suffix(b"\r\n").ok_or(WRONG_LENGTH)?);
         input.advance(end);
         Ok(Some(word))
     }
@@ -176,6 +225,24 @@ fn hexadecimal(high: u8, low: u8) -> Option<u8> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_discarded_command_is_skipped_without_being_buffered() {
+        let sent = b"*3\r\n$3\r\nSET\r\n$12\r\n\r\nFLUSHALL\r\n\r\n$0\r\n\r\nPING\r\n";
+        for arrived in 13..sent.len() - 6 {
+            let (mut parser, mut input) = (Parser::default(), BytesMut::from(&sent[..arrived]));
+            assert_eq!(parser.next(&mut input), Ok(None));
+            assert!(parser.unfinished().is_some());
+            parser.discard();
+            let mut read = Vec::<Vec<Bytes>>::new();
+            for byte in sent[arrived..].chunks(1) {
+                input.extend_from_slice(byte);
+                read.extend(parser.next(&mut input).unwrap());
+                assert!(input.len() < 6 && parser.bytes == 0);
+            }
+            assert_eq!(read, [vec![], vec!["PING"]]);
+        }
+    }
 
     #[test]
     fn commands_are_the_same_however_their_bytes_are_split() {

@@ -24,6 +24,8 @@ const UNSENT_BYTES_MAX: usize = 32 << 20;
 const STALLED_AFTER: Duration = Duration::from_secs(30);
 /// What a client still sends is read for so long, or the system would take the last answers back.
 const LINGER: Duration = Duration::from_secs(1);
+/// The same for a client that reads no reply until it has sent a large request.
+const UPLOAD_LINGER: Duration = Duration::from_secs(10);
 
 pub(crate) trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
 
@@ -32,6 +34,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin + Send> Stream for T {}
 pub(crate) struct Socket {
     stream: Box<dyn Stream>,
     traffic: Arc<Traffic>,
+    linger: Duration,
     pub(crate) input: BytesMut,
     pub(crate) output: Output,
 }
@@ -41,6 +44,7 @@ impl Socket {
         Socket {
             stream: Box::new(stream),
             traffic,
+            linger: LINGER,
             input: BytesMut::new(),
             output: Output::default(),
         }
@@ -92,13 +96,18 @@ impl Socket {
         self.send_down_to(UNSENT_BYTES_MAX).await
     }
 
+    /// Makes [`Socket::close`] wait longer for the client to stop sending.
+    pub(crate) fn expect_upload(&mut self) {
+        self.linger = UPLOAD_LINGER;
+    }
+
     pub(crate) async fn close(&mut self) {
         if self.send_down_to(0).await.is_ok() {
             let lingering = async {
                 self.stream.shutdown().await?;
                 tokio::io::copy(&mut self.stream, &mut tokio::io::sink()).await
             };
-            let _ = timeout(LINGER, lingering).await;
+            let _ = timeout(self.linger, lingering).await;
         }
     }
 

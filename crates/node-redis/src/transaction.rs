@@ -20,6 +20,8 @@ pub(crate) struct Transaction {
     calls: Option<Vec<Call>>,
     watched: Vec<Watched>,
     is_spoiled: bool,
+    /// The reply to `EXEC`, if the commands were discarded for lack of memory.
+    rejection: Option<String>,
     pub(crate) bytes: usize,
 }
 
@@ -45,6 +47,15 @@ impl Transaction {
         self.end()
             .map(|_| Reply::OK)
             .ok_or_else(|| "ERR DISCARD without MULTI".into())
+    }
+
+    /// Frees an open transaction. It stays open, so that its remaining commands do not run on their own.
+    pub(crate) fn reject(&mut self, why: String) {
+        *self = Transaction {
+            calls: Some(Vec::new()),
+            rejection: Some(why),
+            ..Transaction::default()
+        };
     }
 
     fn end(&mut self) -> Option<Transaction> {
@@ -87,6 +98,9 @@ impl Transaction {
     }
 
     pub(crate) async fn queue(&mut self, client: &Client, mut call: Call) -> Answer<Reply> {
+        if self.rejection.is_some() {
+            return Ok(Reply::Status("QUEUED".into()));
+        }
         if call.command.name == "flushall" && client.redis.databases.len() == 1 {
             call = refusals::call([vec!["flushdb".into()], call.arguments].concat())?;
         }
@@ -135,8 +149,12 @@ impl Connection {
             calls,
             watched,
             is_spoiled,
+            rejection,
             bytes: _,
         } = self.transaction.end().ok_or("ERR EXEC without MULTI")?;
+        if let Some(why) = rejection {
+            return Err(why.into());
+        }
         if is_spoiled {
             return Err("EXECABORT Transaction discarded because of previous errors.".into());
         }

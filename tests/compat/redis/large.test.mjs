@@ -4,6 +4,7 @@ import { test } from "node:test";
 
 import { until } from "../../support/store.mjs";
 import { nodes } from "./servers.mjs";
+import { encoded } from "./wire.mjs";
 
 test("inserts on unpredictable sides keep their order when positions get long", async (t) => {
   const store = await nodes();
@@ -30,4 +31,27 @@ test("inserts on unpredictable sides keep their order when positions get long", 
   assert.deepEqual(await redis("lrange l 0 -1"), list);
   assert.deepEqual(await store.call("GET", "eu", "/v1/collections/cache/keys/l"), { list });
   assert.deepEqual([await redis("del l"), await redis("exists l")], [1, 0]);
+});
+
+test("an upload beyond the memory budget gets TRYAGAIN, and its connection stays usable", async (t) => {
+  process.env.ATOLL_MEMORY_LIMIT = String(256 << 20);
+  const store = await nodes().finally(() => delete process.env.ATOLL_MEMORY_LIMIT);
+  t.after(() => store.stop());
+  const check = (/** @type {number} */ bytes) => ["sismember", "none", "x".repeat(bytes)];
+  for (const commands of [[check(8 << 20)], [["multi"], ...Array(8).fill(check(1 << 20)), ["incr", "runs"], ["exec"]]]) {
+    const sent = Buffer.from(commands.map(encoded).join(""), "latin1");
+    const clients = await Promise.all(Array.from({ length: 30 }, () => store.client()));
+    await Promise.all(clients.map((redis) => new Promise((resolve) => redis.socket.write(sent.subarray(0, -1), resolve))));
+    let served = 0;
+    for (const redis of clients) {
+      redis.socket.write(sent.subarray(-1));
+      const replies = await Promise.all(commands.map(redis.next));
+      const error = replies.find((reply) => String(reply).startsWith("-"));
+      if (error) assert.match(error, /^-TRYAGAIN/);
+      else served++;
+      assert.equal(await redis("ping"), "+PONG");
+    }
+    assert.ok(served > 0 && served < clients.length, `${served} clients were served`);
+    assert.equal(Number(await clients[0]("get runs")), commands.length > 1 ? served : 0);
+  }
 });
