@@ -7,6 +7,7 @@ use atoll_core::{CollectionName, DataType, Key, VersionVector};
 use atoll_store::texts::Reader;
 
 use super::{Data, DataError, Retains, Write, lens};
+use atoll_node_host::memory::{Pool, Reservation};
 use atoll_node_host::subscribers::Subscription;
 
 /// A text, which need not exist.
@@ -73,16 +74,20 @@ impl Text {
         Ok((answer?, vector))
     }
 
-    /// Commits one entry.
-    pub async fn write(&self, changes: Vec<(Key, Change)>) -> Result<(), DataError> {
+    /// Commits one entry. It waits for [`Pool::Requests`], so the caller may hold only the memory of the `upload`.
+    pub async fn write(
+        &self,
+        changes: Vec<(Key, Change)>,
+        upload: Option<Reservation>,
+    ) -> Result<(), DataError> {
         let intents = changes
             .into_iter()
             .map(|(key, change)| change.intent(self.collection.clone(), key));
-        self.data
-            .write(Write::of(intents.collect()))
-            .await
-            .result
-            .map(drop)
+        let write = Write::of(intents.collect());
+        let bytes = write.request.size();
+        let waiting = upload.unwrap_or_else(|| self.data.memory().charge(Pool::Clients, bytes));
+        let _memory = self.data.admit_write(bytes, Some(waiting)).await?;
+        self.data.write(write).await.result.map(drop)
     }
 
     /// Ends when updates may have come without a notice: too many at once, or with a whole state.

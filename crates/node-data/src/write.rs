@@ -24,7 +24,7 @@ use super::leader::{
     ANSWER_WITHIN, CallError, LEADER_WITHIN, WAITS, WRITE_PATH, pause_before_retry,
 };
 use super::{Data, DataError, lens, message};
-use atoll_node_host::memory;
+use atoll_node_host::memory::{self, Pool, Reservation};
 use atoll_node_raft::group::Leader;
 use atoll_node_raft::write_error::WriteError;
 use atoll_node_raft::write_stream::Fate;
@@ -123,22 +123,30 @@ impl Data {
         message::decode_outcome(answer, write).ok_or(CallError::Unanswered)
     }
 
+    /// Waits for the memory to commit a large write, which replaces an `earlier` reservation of the pool for clients. A small write keeps that.
+    pub async fn admit_write(
+        &self,
+        request_bytes: usize,
+        earlier: Option<Reservation>,
+    ) -> Result<Option<Reservation>, DataError> {
+        let bytes = memory::write_bytes(request_bytes);
+        if bytes <= memory::SMALL_BYTES {
+            return Ok(earlier);
+        }
+        let admitted = self
+            .memory()
+            .admit_replacing(Pool::Requests, bytes, earlier);
+        Ok(Some(Box::pin(admitted).await?))
+    }
+
     /// The leader's answer to a write that a follower sent; `None` when the message cannot be read.
     pub async fn serve_write(&self, message: Bytes) -> Option<Bytes> {
         // Each follower admits as much as the leader has memory for.
-        let bytes = memory::write_bytes(message.len());
-        let _memory = if bytes > memory::SMALL_BYTES {
-            match Box::pin(self.memory().admit(memory::Pool::Requests, bytes)).await {
-                Ok(reservation) => Some(reservation),
-                Err(error) => {
-                    return Some(message::encode_outcome(
-                        &Err(error.into()),
-                        &self.node().vector(),
-                    ));
-                }
+        let _memory = match self.admit_write(message.len(), None).await {
+            Ok(reservation) => reservation,
+            Err(error) => {
+                return Some(message::encode_outcome(&Err(error), &self.node().vector()));
             }
-        } else {
-            None
         };
         let write = message::decode_write(message)?;
         let data = self.acting_for_writer(&write);

@@ -18,6 +18,7 @@ use super::message::{Heard, Said};
 use super::outbox::{Told, Waiting};
 use super::room::{Event, Pending};
 use super::rooms::{Rooms, Seat};
+use atoll_node_data::memory::Reservation;
 use atoll_node_data::yjs::lib0::Reader;
 use atoll_node_data::yjs::shape;
 use atoll_node_data::yjs::updates::{self, Checked};
@@ -48,6 +49,8 @@ pub(super) struct Conversation {
     /// Why the last text was refused.
     pub(super) refusal: Option<Close>,
     pub(super) has_spoken: bool,
+    /// The memory of the current message, if that is long.
+    pub(super) upload: Option<Reservation>,
 }
 
 struct Session {
@@ -107,6 +110,7 @@ impl Conversation {
             replies: Vec::new(),
             refusal: None,
             has_spoken: false,
+            upload: None,
         };
         if let Some(key) = key {
             let data = conversation.credentials.sign_in("").await?;
@@ -338,6 +342,7 @@ impl Conversation {
                     is_difference,
                     is_acknowledged,
                     came,
+                    upload: self.upload.take(),
                     _permit: permit,
                 })));
             }

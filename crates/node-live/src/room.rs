@@ -19,6 +19,7 @@ use super::close::{Close, Code};
 use super::cursors::{self, Cursors, State};
 use super::outbox::{Outbox, Told};
 use super::rooms::{Rooms, Seat};
+use atoll_node_data::memory::Reservation;
 use atoll_node_data::yjs::shape::Typed;
 use atoll_node_data::yjs::updates::{self, Checked, SMALL_BYTES};
 use atoll_node_data::yjs::{check_room, check_size, folding};
@@ -55,6 +56,8 @@ pub(super) struct Pending {
     pub(super) is_difference: bool,
     pub(super) is_acknowledged: bool,
     pub(super) came: Instant,
+    /// The memory of its message, until its write takes that over.
+    pub(super) upload: Option<Reservation>,
     pub(super) _permit: OwnedSemaphorePermit,
 }
 
@@ -271,21 +274,15 @@ impl Room {
             self.writes_since_fold += 1;
             self.unfolded_since.get_or_insert(first.came);
         }
+        let upload = self.queue.front_mut().and_then(|first| first.upload.take());
         let write = async move {
-            match &taken[..] {
-                [] => Ok(()),
-                [one] => {
-                    text.write(vec![(text.key.clone(), Change::Update(one.clone()))])
-                        .await
-                }
-                several => {
-                    text.write(vec![(
-                        text.key.clone(),
-                        Change::Update(updates::bundle(several)?),
-                    )])
-                    .await
-                }
-            }
+            let update = match &taken[..] {
+                [] => return Ok(()),
+                [one] => one.clone(),
+                several => updates::bundle(several)?,
+            };
+            text.write(vec![(text.key.clone(), Change::Update(update))], upload)
+                .await
         };
         self.writing = (count, Some(Box::pin(write)));
     }

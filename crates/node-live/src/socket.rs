@@ -87,8 +87,9 @@ impl Socket {
                     let Some(message) = binary(message)? else {
                         continue;
                     };
-                    let _share = self.stream.get_mut().finish_message();
+                    conversation.upload = self.stream.get_mut().finish_message();
                     conversation.hear(&message).await?;
+                    conversation.upload = None;
                 }
                 now = ticks.tick() => {
                     if self.stream.get_ref().http.data().is_detached() {

@@ -19,6 +19,7 @@ use atoll_store::texts::Reader;
 
 use super::head::Head;
 use super::{Answer, V1, condition, query, reply};
+use atoll_node_data::memory::Reservation;
 use atoll_node_data::yjs::updates::{self, Checked};
 use atoll_node_data::yjs::{self, TEXT_BYTES_MAX, folding};
 use atoll_node_data::{self as data, DataError, Text};
@@ -110,13 +111,13 @@ pub(super) async fn get(http: &V1, head: Head, uri: &Uri, text: Text) -> Answer 
     Ok(response)
 }
 
-/// The body is JSON, or the update itself.
+/// The body is JSON, or the update itself. The caller holds the reservation until the write is committed.
 pub(super) async fn asked(
     http: &V1,
     head: &Head,
     body: Body,
     text: &Text,
-) -> Result<Asked, Refused> {
+) -> Result<(Asked, Option<Reservation>), Refused> {
     let body = body::read(http, body, TEXT_BYTES_MAX).await?;
     let is_part = matches!(&head.media, Media::Other(media) if **media == *oversized::TEXT_PART);
     let update: Bytes = if is_part
@@ -130,12 +131,12 @@ pub(super) async fn asked(
                 update: None,
                 restore: true,
                 purge: false,
-            } => return Ok(Asked::Change(Change::Restore(()))),
+            } => return Ok((Asked::Change(Change::Restore(())), None)),
             Operations {
                 update: None,
                 restore: false,
                 purge: true,
-            } => return Ok(Asked::Purge),
+            } => return Ok((Asked::Purge, None)),
             Operations {
                 update: Some(update),
                 restore: false,
@@ -151,13 +152,16 @@ pub(super) async fn asked(
             }
         }
     };
+    let mut memory = body.into_share();
     let node = http.node();
     let update = Checked::of(update, http.data())
         .await?
         .map_err(Rejection::from)?;
     if is_part {
+        let upload = keep_only_upload(http, memory, update.bytes.len())?;
         let part = Box::pin(yjs::parts::admit(text, update.bytes)).await?;
-        return Ok(Asked::Change(Change::Update(part)));
+        memory = http.data().admit_write(part.len(), upload).await?;
+        return Ok((Asked::Change(Change::Update(part)), memory));
     }
     let me = node.replica();
     let ((mut bytes, due), _) = text
@@ -167,6 +171,7 @@ pub(super) async fn asked(
     let is_full = yjs::check_size(bytes, &update).is_err();
     let fold = is_full.then_some(text::Fold::Whole).or(due);
     if fold.is_some() {
+        let upload = keep_only_upload(http, memory, update.bytes.len())?;
         match folding::fold(text, fold).await {
             Ok(folded_bytes) => bytes = folded_bytes,
             Err(error) => {
@@ -175,9 +180,19 @@ pub(super) async fn asked(
                 }
             }
         }
+        memory = http.data().admit_write(update.bytes.len(), upload).await?;
     }
     yjs::check_size(bytes, &update)?;
-    Ok(Asked::Change(Change::Update(update.bytes)))
+    Ok((Asked::Change(Change::Update(update.bytes)), memory))
+}
+
+/// Exchanges a request's reservation for that of an upload, because a compaction waits for the pool that the request holds.
+fn keep_only_upload(
+    http: &V1,
+    memory: Option<Reservation>,
+    bytes: usize,
+) -> Result<Option<Reservation>, Refused> {
+    memory.map(|_| http.body_share(bytes)).transpose()
 }
 
 fn content(

@@ -143,7 +143,8 @@ async fn operate_on_text(http: &V1, target: Target, body: Body) -> Answer {
             data::lens(&http.node().catalog(), &target.collection)?.spec,
         )?;
     }
-    let intents = match text::asked(http, &target.head, body, &text).await? {
+    let (asked, _memory) = text::asked(http, &target.head, body, &text).await?;
+    let intents = match asked {
         text::Asked::Purge => Box::pin(data::yjs::folding::purge(&text)).await?,
         text::Asked::Change(change) => {
             let intents = |catalog: &Catalog| {

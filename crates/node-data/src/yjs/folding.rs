@@ -91,7 +91,7 @@ async fn attempt(text: &Text, wanted: Option<Fold>) -> Result<u64, DataError> {
         })
         .await?;
     if !changes.is_empty() {
-        text.write(changes).await?;
+        text.write(changes, None).await?;
     }
     Ok(bytes)
 }
