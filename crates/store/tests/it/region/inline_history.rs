@@ -51,7 +51,7 @@ fn the_layout_does_not_matter(history: &History) -> Result<(), TestCaseError> {
         for seat in [&mut tight, &mut usual] {
             let group = seat.apply(command);
             prop_assert_eq!(&group.outcomes, &expected.outcomes);
-            prop_assert_eq!(group.resolutions.len(), expected.resolutions.len());
+            prop_assert_eq!(&group.conflicts.resolved, &expected.conflicts.resolved);
             prop_assert_eq!(separated(seat), separated(&plain));
         }
     }
