@@ -400,6 +400,14 @@ impl EntryWrite<'_> {
             .add(self.entry.version_dot().replica, position, delta);
         slot.counter
             .add_fraction(self.entry.version_dot().replica, fraction);
+        if self.operation.merging.is_discounted {
+            slot.counter.discount(Discount {
+                replica: self.entry.version_dot().replica,
+                position,
+                delta,
+                fraction,
+            });
+        }
         state.put_slot(at, slot);
         Ok(())
     }

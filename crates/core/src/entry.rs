@@ -3,9 +3,12 @@
 //! An entry describes itself: applying it needs no declaration of its collections, so it is never lost
 //! on a region that has not heard of one yet.
 
+mod indexed;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+pub use self::indexed::IndexedEntry;
 use crate::agreement::Statement;
 use crate::content::{Content, Value};
 use crate::counter::{Floor, Fraction};
@@ -119,6 +122,8 @@ pub struct Merging {
     pub discarded: Option<Box<Discarded>>,
     /// It starts to remove a wholly expired key for a write. This is the key's [latest creation](crate::Slot::latest_creation).
     pub clears_expired: Option<u64>,
+    /// Its additions do not count, because those of a [twin](crate::retries) do. Only a carrier sets this.
+    pub is_discounted: bool,
 }
 
 /// A change of one slot.

@@ -252,7 +252,10 @@ pub(crate) fn keep_staying<S: ReadState>(
     if operation.expires.is_none()
         && operation.lineage.is_none()
         && !operation.deletes()
-        && !operation.writes.iter().any(is_at_root)
+        && !operation
+            .writes
+            .stream()
+            .any(|write| is_at_root(write.as_ref()))
         && (state.slot(&operation.slot(&Path::root()))?.expires()).is_some()
     {
         (operation.writes).insert(0, SlotWrite::Mark { path: Path::root() });

@@ -12,14 +12,13 @@ mod merges;
 mod restores;
 mod versions;
 
-use std::borrow::Cow;
 use std::sync::Arc;
 
 pub use self::additions::{Addition, additions, additions_in, uncounted};
 pub use self::restores::Generation;
 pub(crate) use self::versions::is_mark;
 use crate::counter::Discount;
-use crate::entry::{Entry, Operation, SlotWrite};
+use crate::entry::{Entry, IndexedEntry, Operation, SlotWrite};
 use crate::hlc::Timestamp;
 use crate::ids::{CollectionName, Dot};
 use crate::merge::copies::Copies;
@@ -72,7 +71,7 @@ pub trait TwinState: ReadState {
     fn read_entry<T>(
         &self,
         dot: Dot,
-        read: impl FnOnce(&Entry) -> T,
+        read: impl FnOnce(&IndexedEntry) -> T,
     ) -> Result<Option<T>, Self::Error>;
 
     /// Whether a drop may have discarded what a twin wrote to the collection. Does not need the log.
@@ -94,6 +93,7 @@ pub fn retractions<S: TwinState>(
 ) -> Result<Vec<Operation>, S::Error> {
     let mut operations: Vec<Operation> = Vec::new();
     let mut room_bytes = merges::ENTRY_BYTES_MAX;
+    let voided = versions::Voided::default();
     for name in slots {
         let at = &name;
         let slot = state.slot(at)?;
@@ -101,7 +101,7 @@ pub fn retractions<S: TwinState>(
         if slot.is_damaged {
             continue;
         }
-        let mut writes = versions::retractions(state, at, &slot)?;
+        let mut writes = versions::retractions(state, at, &slot, &voided)?;
         writes.extend(additions::retractions(state, at, &slot.counter, only)?);
         writes.extend(merges::retractions(state, at, &slot, &mut room_bytes)?);
         match operations.last_mut() {
@@ -174,14 +174,13 @@ fn is_on(operation: &Operation, at: &SlotName) -> bool {
 /// The writes of an entry to one slot, except void ones.
 fn writes_to<'a, S: ReadState>(
     state: &'a S,
-    entry: &'a Entry,
+    entry: &'a IndexedEntry,
     at: &'a SlotName,
 ) -> impl Iterator<Item = SlotWrite> {
-    let operations = entry.operations.iter();
-    operations
-        .filter(move |operation| is_on(operation, at) && !state.is_void(entry, operation))
-        .flat_map(move |operation| operation.writes.at(&at.path))
-        .map(Cow::into_owned)
+    let found = entry.writes_to(at).into_iter();
+    found
+        .filter(move |one| !state.is_void(entry, one.operation))
+        .map(|one| one.write.into_owned())
 }
 
 /// Whether a twin of `entry` that has left the log wrote the same key. Each twin generates a different key.

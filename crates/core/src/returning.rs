@@ -13,6 +13,7 @@ use crate::expiry;
 use crate::hlc::Timestamp;
 use crate::ids::Dot;
 use crate::level::Level;
+use crate::path::Path;
 use crate::provenance::Keeps;
 use crate::state::ReadState;
 use crate::version_vector::VersionVector;
@@ -78,40 +79,59 @@ pub fn carry<S: ReadState>(
     }
     entry.operations = old.operations;
     let origin = entry.version_dot().replica;
+    let has_counter_gc = entry.level >= Level::COUNTER_GC;
+    // An object that was born on a fork must not get the fields of one that the store has under the same dot. All such births
+    // become the first dot of the carrying region, which made no object, and which every later lineage of that region covers.
+    let renames_births = entry.level >= Level::EIGHTH && !forks.is_empty();
+    let renamed = |birth: Dot| {
+        if is_forked(birth) {
+            Dot::new(me, 1)
+        } else {
+            birth
+        }
+    };
     for operation in &mut entry.operations {
         let was_packed = operation.writes.packed_bytes().is_some();
-        // An earlier carrier added these. They are decided again, for the twins that this store has.
-        operation
-            .writes
-            .retain(|write| !matches!(write, SlotWrite::Retract { .. }));
         let seen = operation.context.as_ref().unwrap_or(&old.dependencies);
         operation.context = Some(without_forks(seen, forks, entry.dot).meet(&entry.dependencies));
-        if entry.level >= Level::EIGHTH && !forks.is_empty() {
-            rename_births(operation, forks, entry.dot, is_forked);
+        if renames_births {
+            rename_lineage(operation, forks, entry.dot, renamed);
         }
+        // An earlier carrier's discounts are decided again, for the twins that this store has.
+        operation.merging.is_discounted = false;
+        let root = operation.slot(&Path::root());
+        operation.writes = operation
+            .writes
+            .filter_map::<S::Error>(|mut write: SlotWrite| {
+                if matches!(write, SlotWrite::Retract { .. }) {
+                    return Ok(None);
+                }
+                if renames_births && let SlotWrite::Assign { births, .. } = &mut write {
+                    *births = births.iter().map(renamed).collect();
+                }
+                let at = root.at(write.path().clone());
+                if has_counter_gc {
+                    gc::adapt_carried(state, &at, origin, &mut write)?;
+                }
+                if let SlotWrite::Reset { floors, .. } = &mut write
+                    && floors
+                        .extract_if(.., |f| is_forked(Dot::new(f.replica, f.position.seq)))
+                        .count()
+                        > 0
+                {
+                    floors.extend(
+                        state
+                            .slot(&at)?
+                            .counter
+                            .floors()
+                            .into_iter()
+                            .filter(|f| f.replica == me),
+                    );
+                }
+                Ok(Some(write))
+            })?;
         if entry.level >= Level::EXPIRY_EVERYWHERE {
             expiry::keep_staying(state, operation, level)?;
-        }
-        for i in 0..operation.writes.len() {
-            let at = operation.slot(operation.writes[i].path());
-            if entry.level >= Level::COUNTER_GC {
-                gc::adapt_carried(state, &at, origin, &mut operation.writes[i])?;
-            }
-            if let SlotWrite::Reset { floors, .. } = &mut operation.writes[i]
-                && floors
-                    .extract_if(.., |f| is_forked(Dot::new(f.replica, f.position.seq)))
-                    .count()
-                    > 0
-            {
-                floors.extend(
-                    state
-                        .slot(&at)?
-                        .counter
-                        .floors()
-                        .into_iter()
-                        .filter(|f| f.replica == me),
-                );
-            }
         }
         if was_packed {
             operation.writes.pack();
@@ -123,32 +143,18 @@ pub fn carry<S: ReadState>(
     Ok(entry)
 }
 
-/// An object that was born on a fork must not get the fields of one that the store has under the same dot. All such births
-/// become the first dot of the carrying region, which made no object, and which every later lineage of that region covers.
-fn rename_births(
+fn rename_lineage(
     operation: &mut Operation,
     forks: &[Dot],
     carrier: Dot,
-    is_forked: impl Fn(Dot) -> bool,
+    renamed: impl Fn(Dot) -> Dot + Copy,
 ) {
-    let renamed = |birth: Dot| {
-        if is_forked(birth) {
-            Dot::new(carrier.replica, 1)
-        } else {
-            birth
-        }
-    };
     if let Some(lineage) = &mut operation.lineage {
         let lineage = Arc::make_mut(lineage);
         lineage.known = without_forks(&lineage.known, forks, carrier);
         for root in &mut lineage.expired {
             root.known = without_forks(&root.known, forks, carrier);
             root.births = root.births.iter().map(renamed).collect();
-        }
-    }
-    for write in operation.writes.as_mut_slice() {
-        if let SlotWrite::Assign { births, .. } = write {
-            *births = births.iter().map(renamed).collect();
         }
     }
 }

@@ -65,7 +65,8 @@ impl Data {
 
     fn count_pops(&self, operation: &Operation, region: &RegionName, lists: &mut Removals) {
         let (mut removed, mut is_emptied) = (0_u64, false);
-        for write in &operation.writes {
+        for write in operation.writes.stream() {
+            let write = &*write;
             if let SlotWrite::Drop { path } = write {
                 removed += u64::from(Kind::of(path) == Some(Kind::List));
                 is_emptied |= path.is_root();

@@ -30,7 +30,7 @@ mod twins;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap};
-use std::ops::{Bound, ControlFlow};
+use std::ops::{Bound, ControlFlow, Deref};
 
 use bytes::Bytes;
 
@@ -419,11 +419,8 @@ impl<'a> Transaction<'a> {
         dot: Dot,
         read: impl FnOnce(&Entry) -> T,
     ) -> Result<Option<T>, StoreError> {
-        Ok(self
-            .entries
-            .borrow_mut()
-            .get(&self.base, dot)?
-            .map(|cached| read(&cached.entry)))
+        let mut entries = self.entries.borrow_mut();
+        Ok(entries.get(&self.base, dot)?.map(Deref::deref).map(read))
     }
 
     /// [`Entry::said`] of the entry of a dot.
@@ -510,7 +507,6 @@ impl ReadState for Transaction<'_> {
         let mut entries = self.entries.borrow_mut();
         Ok(entries.get(&self.base, dot)?.and_then(|cached| {
             cached
-                .entry
                 .context_among(cached.operations_on(at), &at.path)
                 .cloned()
         }))

@@ -3,12 +3,13 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::{Retraction, Twin, TwinState, is_on, shares_key, writes_to};
+use super::{Retraction, Twin, TwinState, shares_key, writes_to};
 use crate::counter::{Contribution, Counter, Discount, Floor, Position};
-use crate::entry::{Entry, Operation, SlotWrite};
+use crate::entry::{Entry, IndexedEntry, Operation, SlotWrite};
 use crate::hlc::Timestamp;
 use crate::ids::{CollectionName, Dot, Key};
 use crate::level::Level;
+use crate::path::Path;
 use crate::rights;
 use crate::state::{ReadState, SlotName};
 
@@ -51,25 +52,21 @@ pub fn uncounted<S: TwinState>(
     twin: &Twin,
     stock: &[Addition],
 ) -> Result<Box<dyn Iterator<Item = Addition>>, S::Error> {
-    let own_rank = Rank::of(entry);
+    let (own, own_rank) = (stream(adding(state, entry, |_| true)), Rank::of(entry));
     let Some((theirs, their_rank)) = state.read_entry(twin.dot, |one| {
         (adding(state, one, |_| true), Rank::of(one))
     })?
     else {
-        let mut own = additions(state, entry);
-        let lost = Vec::from_iter(losers(
-            own.iter().cloned(),
-            own_rank,
-            stock.iter().cloned(),
-            Rank::Current(twin.dot),
-        ));
         let known = amounts(stock.iter().cloned());
-        own.retain(|(at, _)| {
-            !known.contains_key(&key_of(at)) && shares_key(state, entry, twin, at)
+        let equal = adding(state, entry, |operation| {
+            let root = operation.slot(&Path::root());
+            !known.contains_key(&key_of(&root)) && shares_key(state, entry, twin, &root)
         });
-        return Ok(Box::new(own.into_iter().chain(lost)));
+        let stock = Vec::from(stock).into_iter();
+        let lost = losers(own, own_rank, stock, Rank::Current(twin.dot));
+        return Ok(Box::new(stream(equal).chain(lost)));
     };
-    let (own, theirs) = (stream(adding(state, entry, |_| true)), stream(theirs));
+    let theirs = stream(theirs);
     if let (Rank::Older(..), Rank::Older(..)) = (own_rank, their_rank) {
         // Regions that are still at level 9 decide this pair too.
         let later = if own_rank < their_rank { theirs } else { own };
@@ -79,10 +76,10 @@ pub fn uncounted<S: TwinState>(
 }
 
 /// For each key that both twins add to, the additions of the twin that comes second.
-fn losers<I: Iterator<Item = Addition> + Clone>(
-    own: I,
+fn losers(
+    own: impl Iterator<Item = Addition> + Clone,
     own_rank: Rank,
-    theirs: I,
+    theirs: impl Iterator<Item = Addition> + Clone,
     their_rank: Rank,
 ) -> impl Iterator<Item = Addition> {
     let (own_amounts, their_amounts) = (amounts(own.clone()), amounts(theirs.clone()));
@@ -148,9 +145,12 @@ fn reset_through_twins<S: TwinState>(
     dot: Dot,
     twins: &[Twin],
 ) -> Result<Vec<Discount>, S::Error> {
-    let added = |entry: &Entry| {
-        let all = stream(adding(state, entry, |operation| is_on(operation, at)));
-        Vec::from_iter(all.filter(|(to, _)| to == at).map(|(_, one)| one))
+    let added = |entry: &IndexedEntry| -> Vec<Discount> {
+        let found = entry.writes_to(at).into_iter();
+        found
+            .filter(|one| !state.is_void(entry, one.operation))
+            .filter_map(|one| discount_of(&one.write, entry.version_dot(), one.additions))
+            .collect()
     };
     // A twin that has left the log made the same additions as one that has not.
     let added_by = |one: &Twin, other: Dot| -> Result<Vec<Discount>, S::Error> {
@@ -189,7 +189,7 @@ fn sets_cross<S: TwinState>(
     dot: Dot,
     from: Dot,
 ) -> Result<bool, S::Error> {
-    let context_of_set = |entry: &Entry| {
+    let context_of_set = |entry: &IndexedEntry| {
         let is_before_reset = |write: &SlotWrite| !matches!(write, SlotWrite::Reset { .. });
         let mut later = writes_to(state, entry, at).skip_while(is_before_reset);
         later
@@ -303,26 +303,33 @@ fn adding<S: ReadState>(
 /// Decodes one operation at a time.
 fn stream(operations: Vec<Adding>) -> impl Iterator<Item = Addition> + Clone {
     operations.into_iter().flat_map(|one| {
-        let (Dot { replica, seq }, mut index) = (one.dot, one.earlier);
-        let mut all = Vec::<Addition>::new();
+        let (mut all, mut index) = (Vec::<Addition>::new(), one.earlier);
         for write in one.operation.writes.stream() {
-            if let SlotWrite::Add {
-                path,
-                delta,
-                fraction,
-            } = &*write
-            {
+            if let Some(discount) = discount_of(&write, one.dot, index + 1) {
                 index += 1;
-                let discount = Discount {
-                    replica,
-                    position: Position { seq, index },
-                    delta: *delta,
-                    fraction: *fraction,
-                };
-                all.push((one.operation.slot(path), discount));
+                all.push((one.operation.slot(write.path()), discount));
             }
         }
         all
+    })
+}
+
+/// What cancels a write, if it is the addition with this number in the entry `dot`.
+fn discount_of(write: &SlotWrite, dot: Dot, index: u32) -> Option<Discount> {
+    let SlotWrite::Add {
+        delta, fraction, ..
+    } = write
+    else {
+        return None;
+    };
+    Some(Discount {
+        replica: dot.replica,
+        position: Position {
+            seq: dot.seq,
+            index,
+        },
+        delta: *delta,
+        fraction: *fraction,
     })
 }
 

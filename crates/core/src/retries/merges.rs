@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::{Retraction, Twin, TwinState, shares_key, writes_to};
 use crate::content::Content;
-use crate::entry::{Entry, SlotWrite};
+use crate::entry::{IndexedEntry, SlotWrite};
 use crate::ids::Dot;
 use crate::merge::changes::History;
 use crate::merge::copies::{CopiedChange, Copies};
@@ -92,7 +92,7 @@ fn copies_of<S: TwinState>(
     dot: Dot,
     twins: &[Twin],
 ) -> Result<Copies, S::Error> {
-    let read = |entry: &Entry| change_of(state, entry, at);
+    let read = |entry: &IndexedEntry| change_of(state, entry, at);
     let mut copies = Copies::default();
     let Some(own) = state.read_entry(dot, read)?.flatten() else {
         return Ok(copies);
@@ -114,7 +114,7 @@ fn copies_of<S: TwinState>(
     Ok(copies)
 }
 
-fn change_of<S: TwinState>(state: &S, entry: &Entry, at: &SlotName) -> Option<CopiedChange> {
+fn change_of<S: TwinState>(state: &S, entry: &IndexedEntry, at: &SlotName) -> Option<CopiedChange> {
     writes_to(state, entry, at).find_map(|write| {
         let SlotWrite::Assign {
             content: Content::Value(to),

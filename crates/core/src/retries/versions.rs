@@ -1,8 +1,12 @@
 //! Finds the versions in a slot whose request a later write has replaced.
 
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+
 use super::{Retracted, Retraction, Twin, TwinState, shares_key, writes_to};
 use crate::content::Content;
-use crate::entry::{Entry, SlotWrite};
+use crate::entry::{IndexedEntry, SlotWrite};
+use crate::ids::{CollectionName, Dot};
 use crate::level::Level;
 use crate::path::Path;
 use crate::piece;
@@ -12,10 +16,14 @@ use crate::state::SlotName;
 use crate::text;
 use crate::version_vector::VersionVector;
 
+/// Caches whether a drop has voided a twin in a collection, which depends on all of the twin's operations.
+pub(super) type Voided = RefCell<BTreeMap<(Dot, CollectionName), bool>>;
+
 pub(super) fn retractions<S: TwinState>(
     state: &S,
     at: &SlotName,
     slot: &Slot,
+    voided: &Voided,
 ) -> Result<Vec<SlotWrite>, S::Error> {
     let mut writes = Vec::new();
     for version in &slot.siblings {
@@ -36,6 +44,7 @@ pub(super) fn retractions<S: TwinState>(
             slot,
             version,
             twins,
+            voided,
         };
         if let Some(how) = survivor.verdict()?
             && Some(how) > version.provenance.retracted
@@ -79,12 +88,13 @@ struct Survivor<'a, S> {
     slot: &'a Slot,
     version: &'a Version,
     twins: Vec<Twin>,
+    voided: &'a Voided,
 }
 
 impl<S: TwinState> Survivor<'_, S> {
     fn retraction(&self, how: Retracted) -> Result<Retraction, S::Error> {
         let dot = self.version.dot;
-        let assigns = |entry: &Entry| {
+        let assigns = |entry: &IndexedEntry| {
             writes_to(self.state, entry, self.at)
                 .any(|write| matches!(write, SlotWrite::Assign { .. }))
         };
@@ -140,7 +150,18 @@ impl<S: TwinState> Survivor<'_, S> {
         {
             return Ok(None);
         }
-        let context = self.state.context_of(self.at, other.dot)?;
+        let context_of = |entry: &IndexedEntry| -> Option<VersionVector> {
+            // An entry's operations on one key share their context.
+            let operation = entry.writes_to(self.at).first()?.operation;
+            Some(
+                operation
+                    .context
+                    .as_ref()
+                    .unwrap_or(&entry.dependencies)
+                    .clone(),
+            )
+        };
+        let context = self.state.read_entry(other.dot, context_of)?.flatten();
         let context = context.unwrap_or_else(|| self.estimated_context(other));
         for twin in self.twins.iter().filter(|twin| context.covers(twin.dot)) {
             // The sibling has spared an outlived mark, which must keep hiding its data.
@@ -172,11 +193,17 @@ impl<S: TwinState> Survivor<'_, S> {
 
     fn is_void(&self, twin: &Twin) -> Result<bool, S::Error> {
         let collection = &self.at.collection;
+        let key = (twin.dot, collection.clone());
+        if let Some(&known) = self.voided.borrow().get(&key) {
+            return Ok(known);
+        }
         let is_void = self.state.read_entry(twin.dot, |entry| {
             let mut operations = entry.operations.iter();
             operations.any(|one| one.collection == *collection && self.state.is_void(entry, one))
         })?;
-        Ok(is_void.unwrap_or_else(|| self.state.may_be_dropped(collection, twin)))
+        let is_void = is_void.unwrap_or_else(|| self.state.may_be_dropped(collection, twin));
+        self.voided.borrow_mut().insert(key, is_void);
+        Ok(is_void)
     }
 
     /// A version can carry other requests' writes, which a successor that merges with it must not hide.
@@ -210,7 +237,7 @@ impl<S: TwinState> Survivor<'_, S> {
     /// Whether a twin wrote a version here that is no longer a sibling.
     fn is_twin_removed(&self) -> Result<bool, S::Error> {
         let (state, at) = (self.state, self.at);
-        let leaves_version = |entry: &Entry| {
+        let leaves_version = |entry: &IndexedEntry| {
             writes_to(state, entry, at)
                 .any(|write| matches!(write, SlotWrite::Assign { .. } | SlotWrite::Mark { .. }))
         };

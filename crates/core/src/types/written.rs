@@ -48,6 +48,21 @@ pub(super) fn of_slots(
     steps.collect()
 }
 
+/// Appends a retraction for each increment that does not count.
+pub(super) fn with_discounts(operation: &Operation, mut steps: Vec<Written>) -> Vec<Written> {
+    if operation.merging.is_discounted {
+        let increments = steps
+            .iter()
+            .filter(|step| matches!(step.effect, WriteEffect::Increment(_)));
+        let mut retractions = Vec::from_iter(increments.map(|step| Written {
+            field: step.field.clone(),
+            effect: WriteEffect::Retract,
+        }));
+        steps.append(&mut retractions);
+    }
+    steps
+}
+
 pub(super) fn of_whole(effect: WriteEffect) -> Written {
     Written {
         field: String::new(),

@@ -27,6 +27,8 @@ pub(super) mod pb {
         pub(super) discarded: Option<Box<Discarded>>,
         #[prost(fixed64, optional, tag = "7")]
         pub(super) clears_expired: Option<u64>,
+        #[prost(bool, tag = "8")]
+        pub(super) is_discounted: bool,
     }
 
     /// Data for the ledger row of a removal.
@@ -67,6 +69,7 @@ impl From<Merging> for Option<pb::Merging> {
             ledger_note,
             discarded,
             clears_expired,
+            is_discounted,
         } = merging;
         is_set.then(|| pb::Merging {
             lifetime: lifetime.map(Into::into),
@@ -76,6 +79,7 @@ impl From<Merging> for Option<pb::Merging> {
             ledger_note: ledger_note.map(|time| time.0),
             discarded: discarded.map(|data| Box::new(pb::Discarded::from(*data))),
             clears_expired,
+            is_discounted,
         })
     }
 }
@@ -92,6 +96,7 @@ impl From<pb::Merging> for Merging {
                 .discarded
                 .map(|data| Box::new(Discarded::from(*data))),
             clears_expired: message.clears_expired,
+            is_discounted: message.is_discounted,
         }
     }
 }

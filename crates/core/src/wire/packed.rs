@@ -102,6 +102,32 @@ impl SlotWrites {
         })
     }
 
+    /// The write at an offset, and the offset of the next one. The first offset is 0.
+    pub(crate) fn read_at(&self, offset: usize) -> Option<(Cow<'_, SlotWrite>, usize)> {
+        let Some(bytes) = self.packed_bytes() else {
+            return Some((Cow::Borrowed(self.decoded.get(offset)?), offset + 1));
+        };
+        let mut rest = bytes.slice(offset..);
+        let write = next_write(&mut rest)?;
+        Some((Cow::Owned(write), bytes.len() - rest.len()))
+    }
+
+    /// Replaces or removes each write. Packed writes stay packed.
+    pub(crate) fn filter_map<E>(
+        &self,
+        mut change: impl FnMut(SlotWrite) -> Result<Option<SlotWrite>, E>,
+    ) -> Result<SlotWrites, E> {
+        let (mut changed, mut encoded) = (SlotWrites::default(), EncodedWrites::default());
+        for write in self.stream() {
+            match change(write.into_owned())? {
+                Some(kept) if self.packed.is_some() => encoded.push(&kept),
+                kept => changed.decoded.extend(kept),
+            }
+        }
+        changed.insert_after_first(encoded);
+        Ok(changed)
+    }
+
     /// The writes other than assignments and marks. Most large operations have none, and then nothing is decoded.
     pub fn without_versions(&self) -> impl Iterator<Item = Cow<'_, SlotWrite>> {
         let has_none = self

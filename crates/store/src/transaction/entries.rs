@@ -1,11 +1,10 @@
 //! The entries that a transaction has applied, and those that it has read from the log, decoded once.
 
-use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry as Place;
 
-use atoll_core::state::SlotName;
-use atoll_core::{Dot, Entry, Operation, wire};
+use atoll_core::entry::IndexedEntry;
+use atoll_core::{Dot, Entry, wire};
 
 use crate::engine::Read;
 use crate::error::StoreError;
@@ -19,15 +18,15 @@ const FEW_BYTES_MAX: usize = 32 << 20;
 
 #[derive(Default)]
 pub(super) struct Entries {
-    applied: BTreeMap<Dot, Box<CachedEntry>>,
-    read: BTreeMap<Dot, Box<CachedEntry>>,
+    applied: BTreeMap<Dot, Box<IndexedEntry>>,
+    read: BTreeMap<Dot, Box<IndexedEntry>>,
     read_bytes: usize,
 }
 
 impl Entries {
     pub(super) fn add(&mut self, entry: Entry) {
         self.applied
-            .insert(entry.version_dot(), CachedEntry::boxed(entry));
+            .insert(entry.version_dot(), Box::new(IndexedEntry::new(entry)));
     }
 
     pub(super) fn remove(&mut self, dot: Dot) {
@@ -39,7 +38,7 @@ impl Entries {
         &mut self,
         base: &dyn Read,
         dot: Dot,
-    ) -> Result<Option<&CachedEntry>, StoreError> {
+    ) -> Result<Option<&IndexedEntry>, StoreError> {
         if let Some(entry) = self.applied.get(&dot) {
             return Ok(Some(entry));
         }
@@ -61,40 +60,7 @@ impl Entries {
             return Ok(None);
         };
         self.read_bytes += arrival.frame.len();
-        Ok(Some(place.insert(CachedEntry::boxed(wire::decode_entry(
-            &arrival.frame,
-        )?))))
-    }
-}
-
-pub(super) struct CachedEntry {
-    pub(super) entry: Entry,
-    /// The positions of its operations, ordered by key.
-    by_key: OnceCell<Vec<usize>>,
-}
-
-impl CachedEntry {
-    fn boxed(entry: Entry) -> Box<CachedEntry> {
-        Box::new(CachedEntry {
-            entry,
-            by_key: OnceCell::new(),
-        })
-    }
-
-    /// [`Entry::operations_on`] in logarithmic time.
-    pub(super) fn operations_on(&self, at: &SlotName) -> impl Iterator<Item = &Operation> {
-        let operations = &self.entry.operations;
-        let key = |position: usize| (&operations[position].key, &operations[position].collection);
-        let by_key = self.by_key.get_or_init(|| {
-            let mut positions = Vec::from_iter(0..operations.len());
-            positions.sort_by_key(|&position| key(position));
-            positions
-        });
-        let wanted = (&at.key, &at.collection);
-        let start = by_key.partition_point(|&position| key(position) < wanted);
-        let end = by_key.partition_point(|&position| key(position) <= wanted);
-        by_key[start..end]
-            .iter()
-            .map(move |&position| &operations[position])
+        let entry = IndexedEntry::new(wire::decode_entry(&arrival.frame)?);
+        Ok(Some(place.insert(Box::new(entry))))
     }
 }

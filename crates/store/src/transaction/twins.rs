@@ -1,5 +1,8 @@
 //! Records [twins](atoll_core::retries) as they arrive, and collects the slots in which one may have to be retracted.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use atoll_core::entry::IndexedEntry;
 use atoll_core::idempotency::Application;
 use atoll_core::retries::{self, Addition, Generation, Retraction, Twin, TwinState};
 use atoll_core::state::{ReadState, SlotName, WriteState};
@@ -97,7 +100,21 @@ impl Transaction<'_> {
         let Some(named) = &carrier.idempotency else {
             return Ok(());
         };
-        let mut uncounted = self.superseded_restores(carrier, carrier.seen())?;
+        // The carrier loses all of a key's additions or none. A retraction for each could make it too large for a link.
+        let (own, mut lost_keys) = (carrier.version_dot(), BTreeSet::<SlotName>::new());
+        let mut retractions = BTreeMap::<SlotName, Vec<SlotWrite>>::new();
+        let mut note = |(at, discount): Addition| {
+            let root = at.at(Path::root());
+            if Dot::new(discount.replica, discount.position.seq) == own {
+                lost_keys.insert(root);
+            } else {
+                let write = Retraction::Addition(discount).write(&at);
+                retractions.entry(root).or_default().push(write);
+            }
+        };
+        for addition in self.superseded_restores(carrier, carrier.seen())? {
+            note(addition);
+        }
         let known = self.applications(&named.key)?.0.iter();
         let known = known.filter(|one| {
             one.request == named.request && one.counts && !carrier.seen().covers(one.dot)
@@ -105,13 +122,15 @@ impl Transaction<'_> {
         for (twin, mut stock) in Vec::from_iter(known.map(|one| (one.as_twin(), one.stock.clone())))
         {
             stock.retain(|(at, _)| !self.drops.have_taken(&at.collection, twin.dot));
-            uncounted.extend(retries::uncounted(self, carrier, &twin, &stock)?);
+            for addition in retries::uncounted(self, carrier, &twin, &stock)? {
+                note(addition);
+            }
         }
-        for (at, discount) in uncounted {
-            let is_on_key =
-                |one: &&mut Operation| one.key == at.key && one.collection == at.collection;
-            if let Some(last) = carrier.operations.iter_mut().rfind(is_on_key) {
-                last.writes.push(Retraction::Addition(discount).write(&at));
+        for operation in carrier.operations.iter_mut().rev() {
+            let root = operation.slot(&Path::root());
+            operation.merging.is_discounted = lost_keys.contains(&root);
+            if let Some(writes) = retractions.remove(&root) {
+                operation.writes.extend(writes);
             }
         }
         Ok(())
@@ -290,9 +309,10 @@ impl TwinState for Transaction<'_> {
     fn read_entry<T>(
         &self,
         dot: Dot,
-        read: impl FnOnce(&Entry) -> T,
+        read: impl FnOnce(&IndexedEntry) -> T,
     ) -> Result<Option<T>, StoreError> {
-        self.with_entry(dot, read)
+        let mut entries = self.entries.borrow_mut();
+        Ok(entries.get(&self.base, dot)?.map(read))
     }
 
     fn may_be_dropped(&self, collection: &CollectionName, twin: &Twin) -> bool {

@@ -1,5 +1,6 @@
 //! A request that several regions accept is one write.
 
+mod carriers;
 mod merges;
 mod restores;
 mod texts;
