@@ -114,7 +114,7 @@ impl EntryWrite<'_> {
             let slot = state.slot(&root)?;
             self.put_with_trace(state, &root, slot)?;
         }
-        if self.operation.writes.len() >= BULK_INSERTS_MIN {
+        if self.operation.writes.len() >= BULK_INSERTS_MIN.min(state.bulk_deletes_min()) {
             return Ok(conflicts + self.apply_many(state, index)?);
         }
         for write in self.operation.writes.stream() {

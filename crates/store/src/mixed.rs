@@ -7,7 +7,7 @@ use bytes::Bytes;
 use atoll_core::expand::Failure;
 use atoll_core::extent::Extent;
 use atoll_core::intent::{Refusal, Rejection};
-use atoll_core::state::{BULK_DELETES_MIN, ReadState as _, SlotName};
+use atoll_core::state::{BULK_DELETES_MIN, ReadState as _, SlotName, SlotPage};
 use atoll_core::types::mixed::{Draft, Fault, Keyspace, Outcome, Scope, Span};
 use atoll_core::view::Lens;
 use atoll_core::{CollectionName, DataType, Path, Slot};
@@ -129,6 +129,10 @@ impl Keyspace for Space<'_> {
 
     fn each_below(&self, root: &SlotName, visit: &mut dyn FnMut(Path, Slot)) -> Outcome<usize> {
         self.through_transaction(|tx| tx.each_below(root, visit))
+    }
+
+    fn page_below(&self, root: &SlotName, after: &Path) -> Outcome<SlotPage> {
+        self.through_transaction(|tx| tx.page_below(root, Some(after)))
     }
 
     fn bulk_deletes_min(&self) -> usize {

@@ -2,7 +2,11 @@
 //!
 //! Invariant: skipping the pruning changes stored bytes, so which slots are taken depends only on the state, and never on memory.
 
+use std::collections::VecDeque;
 use std::mem::take;
+use std::ops::Bound;
+
+use bytes::Bytes;
 
 use atoll_core::Path;
 use atoll_core::state::{Remove, SlotName};
@@ -12,10 +16,15 @@ use atoll_core::types::mixed::index::Indexed;
 use super::bulk::PART_BYTES;
 use super::due::is_tidy;
 use super::{Moved, Transaction};
-use crate::engine::{Batch, Family, Read as _};
+use crate::engine::{Batch, Direction, Family, Read as _, flow};
 use crate::error::StoreError;
 use crate::records::due::{self, Progress};
 use crate::records::{inline_history, slot, slot_key, superseded};
+
+/// A scan ends after so many unwanted records in a row.
+const SKIPPED_MAX: usize = 32;
+/// Lookups fill a page up to so many records, so that scattered slots cost few scans.
+const PAGE_RECORDS_MIN: usize = 256;
 
 impl Transaction<'_> {
     pub(super) fn remove_uncontested(
@@ -36,11 +45,15 @@ impl Transaction<'_> {
         self.spill()?;
         let (prefix, progress) = (slot_key::encode(root), due::encode(&Progress::default()));
         let (mut batch, mut moved) = (Batch::new(), Vec::<Moved>::new());
+        let mut page = VecDeque::<Option<Bytes>>::new();
         for (position, path) in paths.iter().enumerate() {
             let key = [&prefix[..], path.as_bytes()].concat();
-            let stored = self
-                .base
-                .get(Family::State, &key)?
+            if page.is_empty() {
+                page = self.read_sorted(&prefix, &paths[position..])?.into();
+            }
+            let stored = page
+                .pop_front()
+                .flatten()
                 .map(slot::decode_or_mark)
                 .transpose()?;
             let Some(mut changed) = stored.filter(|one| !one.is_damaged) else {
@@ -77,5 +90,41 @@ impl Transaction<'_> {
             self.index_written(index, &root.key, &moved)?;
         }
         Ok(removed)
+    }
+
+    /// The records of the first of these sorted paths, at least one.
+    fn read_sorted(
+        &self,
+        prefix: &[u8],
+        paths: &[&Path],
+    ) -> Result<Vec<Option<Bytes>>, StoreError> {
+        let key_at = |position: usize| [prefix, paths[position].as_bytes()].concat();
+        let (first, last) = (key_at(0), key_at(paths.len() - 1));
+        let (mut records, mut bytes, mut skipped) = (Vec::<Option<Bytes>>::new(), 0_usize, 0_usize);
+        self.base.scan(
+            Family::State,
+            Bound::Included(&first[..]),
+            Bound::Included(&last[..]),
+            Direction::Forward,
+            &mut |key, record| {
+                let found = &key[prefix.len()..];
+                skipped += 1;
+                while let Some(wanted) = paths.get(records.len())
+                    && wanted.as_bytes() <= found
+                {
+                    records
+                        .push((wanted.as_bytes() == found).then(|| Bytes::copy_from_slice(record)));
+                    skipped = 0;
+                }
+                bytes += if skipped == 0 { record.len() } else { 0 };
+                flow(bytes < PART_BYTES && skipped < SKIPPED_MAX)
+            },
+        )?;
+        while records.len() < paths.len().min(PAGE_RECORDS_MIN) && bytes < PART_BYTES {
+            let record = self.base.get(Family::State, &key_at(records.len()))?;
+            bytes += record.as_ref().map_or(0, Bytes::len);
+            records.push(record);
+        }
+        Ok(records)
     }
 }

@@ -13,7 +13,7 @@ use super::{Change, Outcome};
 use crate::expiry::Expiry;
 use crate::extent::{Extent, READ_WORK, Removals};
 use crate::intent::{Action, Intent, Parsed, Refusal};
-use crate::state::SlotName;
+use crate::state::{SlotName, SlotPage};
 use crate::types::bulk::BulkDrop;
 use crate::view::Lens;
 use crate::{CollectionName, Level, Path, Slot, SlotWrite};
@@ -28,6 +28,8 @@ pub trait Keyspace {
     fn below(&self, root: &SlotName) -> Outcome<Vec<(Path, Slot)>>;
     /// Visits the same slots without holding them all.
     fn each_below(&self, root: &SlotName, visit: &mut dyn FnMut(Path, Slot)) -> Outcome<usize>;
+    /// One page of those that follow a path.
+    fn page_below(&self, root: &SlotName, after: &Path) -> Outcome<SlotPage>;
     /// As [`ReadState::bulk_deletes_min`](crate::state::ReadState::bulk_deletes_min).
     fn bulk_deletes_min(&self) -> usize;
     /// Counts the removals of all keys that a draft deletes.
@@ -125,8 +127,8 @@ pub(super) trait Stored {
 const REMOVED_MAX: u64 = 1_000_000;
 /// Rows that a delete reads at once.
 const PAGE_ROWS: usize = 4096;
-/// Of the IDs that the delete of a large key sorts at once, so that all regions visit the slots in their stored order.
-const SORTED_BYTES: usize = 8 << 20;
+/// The slots that a delete may scan for each live element. Beyond that, lookups are faster. Stored bytes depend on this number.
+const SCANNED_PER_ELEMENT: u64 = 4;
 static ONE_STRING: [index::Part; 1] = [index::Part {
     length: 1,
     first: Bytes::new(),
@@ -229,9 +231,24 @@ impl<'a> MixedKey<'a> {
                 );
                 return Err(crate::intent::Rejection::TooLarge(problem).into());
             }
-            let is_sorted = !has_elements
+            let mut scanned = Path::root();
+            if matches!(kind, Kind::Hash | Kind::SortedSet)
                 && level >= Level::BULK_DELETES
-                && part.length >= self.space.bulk_deletes_min() as u64;
+                && part.length >= self.space.bulk_deletes_min() as u64
+            {
+                let removal = Edit::replacing(Bytes::new(), None);
+                let remove = |path: &Path, slot: &Slot| -> Outcome<()> {
+                    if Kind::of(path) == Some(kind) && !edited.contains(path) {
+                        removal.write(kind, path, slot, writes);
+                        removals.take_from(writes, self.space.removed())?;
+                    }
+                    Ok(())
+                };
+                let Some(last) = self.scan(SCANNED_PER_ELEMENT * part.length, remove)? else {
+                    continue;
+                };
+                scanned = last;
+            }
             let mut span = Span {
                 to: index::after(&part.last),
                 from: part.first,
@@ -239,25 +256,29 @@ impl<'a> MixedKey<'a> {
                 count: PAGE_ROWS,
             };
             // All rows of a set are read, because a member with a long name is a value.
-            while span.count > 0 && !(kind.is_sequence() && bulk.is_active()) {
-                for page in self.next_ids(kind, &mut span, is_sorted)?.chunks(PAGE_ROWS) {
-                    for id in page {
-                        let is_element =
-                            has_elements && (kind.is_sequence() || !element::is_long(id));
-                        if is_element && bulk.is_active() {
-                            continue;
-                        }
-                        let path = kind.path(id);
-                        if edited.contains(&path) {
-                            continue;
-                        }
-                        let slot = self.slot(path.clone())?;
-                        if !bulk.absorbs(&path, &slot) {
-                            Edit::replacing(id.clone(), None).write(kind, &path, &slot, writes);
-                        }
+            while !(kind.is_sequence() && bulk.is_active()) {
+                let rows = self.rows(kind, &span)?;
+                self.space.removed().spend(rows.len() * READ_WORK);
+                for row in &rows {
+                    let id = index::id_in(kind, row);
+                    let is_element = has_elements && (kind.is_sequence() || !element::is_long(&id));
+                    if is_element && bulk.is_active() {
+                        continue;
                     }
-                    removals.take_from(writes, self.space.removed())?;
+                    let path = kind.path(&id);
+                    if path <= scanned || edited.contains(&path) {
+                        continue;
+                    }
+                    let slot = self.slot(path.clone())?;
+                    if !bulk.absorbs(&path, &slot) {
+                        Edit::replacing(id, None).write(kind, &path, &slot, writes);
+                    }
                 }
+                removals.take_from(writes, self.space.removed())?;
+                let Some(last) = rows.get(PAGE_ROWS - 1) else {
+                    break;
+                };
+                span.pass(last);
             }
         }
         bulk.finish(Path::root(), writes);
@@ -266,28 +287,29 @@ impl<'a> MixedKey<'a> {
         Ok(removals)
     }
 
-    /// Takes one page of IDs from the span, or many if they are to be sorted. At the end, the span's count becomes 0.
-    fn next_ids(&self, kind: Kind, span: &mut Span, is_sorted: bool) -> Outcome<Vec<Bytes>> {
-        let (mut ids, mut bytes) = (Vec::new(), 0);
-        while span.count > 0 && bytes < SORTED_BYTES {
-            let rows = self.rows(kind, span)?;
-            self.space.removed().spend(rows.len() * READ_WORK);
-            for row in &rows {
-                // Each ID also keeps the allocation of its row.
-                bytes += 64 + row.len();
-                ids.push(index::id_in(kind, row));
+    /// Visits the first `count` slots in stored order, including deleted ones. Returns the last path, unless the key has fewer slots.
+    fn scan(
+        &self,
+        count: u64,
+        mut visit: impl FnMut(&Path, &Slot) -> Outcome<()>,
+    ) -> Outcome<Option<Path>> {
+        let (mut next, mut visited) = (Some(Path::root()), 0_u64);
+        while let Some(after) = next {
+            let page = self.space.page_below(&self.root, &after)?;
+            for (path, mut slot) in page.slots {
+                if let Some(remainder) = &self.remainder {
+                    remainder.outlived.hide(&path, &mut slot);
+                }
+                self.space.removed().spend(READ_WORK);
+                visit(&path, &slot)?;
+                visited += 1;
+                if visited >= count {
+                    return Ok(Some(path));
+                }
             }
-            if let Some(last) = rows.get(PAGE_ROWS - 1) {
-                span.pass(last);
-            } else {
-                span.count = 0;
-            }
-            if !is_sorted {
-                return Ok(ids);
-            }
+            next = page.next;
         }
-        ids.sort_unstable();
-        Ok(ids)
+        Ok(None)
     }
 
     fn write(

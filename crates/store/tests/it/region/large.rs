@@ -523,3 +523,28 @@ fn a_rejected_batch_undoes_its_delete_of_many_values() {
     assert!(regions.seats[0].write(2, &batch).is_err());
     assert!(regions.seats[0].state() == before);
 }
+
+#[test]
+fn a_delete_finds_all_fields_among_many_deleted_ones() {
+    let mut regions = two_regions(Level::BULK_DELETES);
+    let pairs = Vec::from_iter((0..5500).map(|n| format!("{n:04} v"))).join(" ");
+    let deleted = (0..5500)
+        .filter(|n| n % 50 >= 10)
+        .map(|n| format!("{n:04}"));
+    regions.write(0, 1, &redis(&format!("hset k {pairs}")));
+    regions.write(
+        0,
+        2,
+        &redis(&format!("hdel k {}", Vec::from_iter(deleted).join(" "))),
+    );
+    regions.write(0, 3, &redis("del k"));
+    let delete = atoll_core::wire::decode_entry(regions.written.last().unwrap()).unwrap();
+    let writes = delete.operations[0].writes.iter();
+    assert_eq!(writes.filter(|write| !write.path().is_root()).count(), 1100);
+    regions.settle();
+    check_replay(&regions, Kind::Memory, 256 << 10);
+    for seat in &mut regions.seats {
+        let written = seat.write(4, &redis("hlen k")).unwrap();
+        assert_eq!(written.output.replies()[0], ":0\r\n");
+    }
+}
