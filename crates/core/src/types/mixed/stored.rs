@@ -365,6 +365,16 @@ impl Stored for MixedKey<'_> {
         if let Some(remainder) = &self.remainder {
             return Ok(remainder.rows(kind, span));
         }
+        // Every push and pop asks for one end, which the summary has.
+        if let Some(index::Part { first, last, .. }) = self.parts().get(kind as usize)
+            && span.count == 1
+            && !first.is_empty()
+            && span.from <= *first
+            && *last < span.to
+        {
+            let end = if span.is_backward { last } else { first };
+            return Ok(vec![end.clone()]);
+        }
         match kind {
             Kind::String => Ok(vec![Bytes::new()]),
             _ => self.space.rows(

@@ -15,6 +15,7 @@ pub(crate) struct Counting {
     pub(crate) committed: Mutex<Batch>,
     pub(crate) reads: AtomicUsize,
     pub(crate) entries_read: AtomicUsize,
+    pub(crate) scans: AtomicUsize,
 }
 
 impl Counting {
@@ -47,6 +48,7 @@ impl Read for Counting {
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
         self.reads.fetch_add(1, Ordering::Relaxed);
+        self.scans.fetch_add(1, Ordering::Relaxed);
         let mut count = |key: &[u8], value: &[u8]| {
             self.reads.fetch_add(1, Ordering::Relaxed);
             visit(key, value)

@@ -1,10 +1,12 @@
 //! The records and bytes that each kind of write stores, until its entry has left the log. See docs/develop/records.md.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use atoll_core::intent::Action;
 use atoll_core::{DataType, Level, Policy, UpdateDelete};
 use atoll_store::engine::{Engine, Family};
+use atoll_store::mixed::Space;
 use atoll_store::{Command, Outcome, Region, Request};
 use bytes::Bytes;
 
@@ -69,6 +71,24 @@ const KINDS: [(&str, u64, Write); 19] = [
         redis(&format!("LPUSH {key} {round:0100}"))
     }),
 ];
+
+#[test]
+fn finding_the_ends_of_a_list_needs_no_scan() {
+    let (engine, _) = measure(Level::TENTH, 2, |key, round| {
+        redis(&format!("RPUSH {key} {round}"))
+    });
+    let region = Region::open(Arc::clone(&engine) as Arc<dyn Engine>)
+        .unwrap()
+        .unwrap();
+    let line = "LINDEX k 0, LINDEX k -1, LPUSH k a, RPUSH k b";
+    let calls = batch(&line.replace('k', &"0".repeat(16)), 1);
+    engine.scans.store(0, Ordering::Relaxed);
+    let replies = Space::stored(&*engine, region.catalog())
+        .draft(&calls.scope, 0, |mut draft| calls.run(&mut draft))
+        .unwrap();
+    assert_eq!(replies, ["$1\r\n0\r\n", "$1\r\n2\r\n", ":4\r\n", ":5\r\n"]);
+    assert_eq!(engine.scans.load(Ordering::Relaxed), 0);
+}
 
 #[test]
 fn records_and_bytes_per_write() {
