@@ -430,7 +430,7 @@ impl Work<'_> {
         for spilled in arrivals.drain(..last) {
             arrival::write(&spilled, &mut batch);
             let (_, returned) = wire::decode_stamp(&spilled.frame)?;
-            if let Some(dot) = returned {
+            if let Some(dot) = returned.filter(|dot| *dot != spilled.dot) {
                 batch.put(
                     Family::Log,
                     &log_index::key(dot),
@@ -454,7 +454,8 @@ impl Work<'_> {
             self.log_index.end_run();
         }
         unlogged::note_repairs(&entry, &mut self.direct);
-        if let Some(returned) = entry.returns {
+        // The carrier of a fork returns its own dot, which is already indexed.
+        if let Some(returned) = entry.returns.filter(|old| old.dot != entry.dot) {
             self.next.vector.raise(returned.dot);
             self.direct.put(
                 Family::Log,

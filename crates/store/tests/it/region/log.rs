@@ -2,14 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use atoll_core::{Dot, Policy, ReplicaId, UpdateDelete, VersionVector, wire};
-use atoll_store::Arrival;
+use atoll_core::returning::Returned;
+use atoll_core::{Dot, Level, Policy, ReplicaId, UpdateDelete, VersionVector, wire};
 use atoll_store::log::LogReader;
+use atoll_store::{Arrival, Command};
 use bytes::Bytes;
 use proptest::prelude::*;
 
-use super::commands::{all_types, configure, intent, put};
-use super::engines::{check, identity};
+use super::commands::{all_types, at, configure, intent, put};
+use super::engines::{Kind, Seat, check, identity};
 use super::history::{History, Mix, REGIONS, holds, play};
 use super::regions::Regions;
 
@@ -138,4 +139,38 @@ fn both_engines_read_the_log_alike() {
         log.read(4, &mut visit).unwrap();
         assert_eq!(first, Some(4));
     });
+}
+
+/// Caught: a second index record for the carrier of a fork hid the entries before it from links.
+#[test]
+fn entries_around_the_carrier_of_a_fork_are_found() {
+    let (mut regions, level) = (Regions::announced(2), Level::TENTH);
+    regions.apply(0, Command::Level { now: at(1), level });
+    for number in 0..30_u64 {
+        regions.write(0, 2, &[intent("r", &number.to_string(), put("1"))]);
+    }
+    let mut frames: Vec<Bytes> = Vec::new();
+    for (position, arrival) in regions.lacking(0, 1).iter().enumerate() {
+        let mut entry = wire::decode_entry(&arrival.frame).unwrap();
+        entry.returns = (position % 3 == 2).then_some(Returned {
+            dot: entry.dot,
+            level,
+            repeats: false,
+        });
+        frames.push(wire::encode_entry(&entry));
+    }
+    assert_eq!(regions.send(0, 1, frames.clone()).applied, frames.len());
+
+    let log = LogReader::new(regions.seats[1].engine().clone());
+    let mut seen = VersionVector::new();
+    for arrival in regions.log(1) {
+        assert_eq!(log.start_for(&seen), Ok(arrival.index));
+        seen.raise(arrival.dot);
+    }
+    let mut spilling = Seat::new(Kind::Memory, &identity(1));
+    spilling.spill_from(4);
+    for command in regions.commands[1].chunks(1) {
+        spilling.apply(command);
+    }
+    assert!(spilling.everything() == regions.seats[1].everything());
 }
