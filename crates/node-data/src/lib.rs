@@ -14,7 +14,7 @@
 //! | [`scripts`] | routes Redis scripts; [`key_locks`] orders them with other writes |
 //! | [`requeue`] | supports the undoing of Redis pops |
 //! | [`workers`] | runs users' code in other processes |
-//! | [`restore`] | writes an archive's keys back |
+//! | [`restore`] | writes an archive's keys back; [`split`] divides a key that exceeds one write |
 //! | [`process`] | what a protocol needs of its node beside data |
 //! | [`conflicts`] | the ledger; [`new_conflicts`] follows it |
 //! | [`merging`] | merge functions and previews; [`functions`] runs them |
@@ -74,6 +74,7 @@ pub mod scripts;
 mod session;
 mod shared_queues;
 mod sizes;
+pub mod split;
 mod texts;
 mod watchers;
 pub mod workers;

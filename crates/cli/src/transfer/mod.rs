@@ -6,7 +6,7 @@
 //! - `records`: lines; `elements`: JSON over several lines; `table`: CSV and TSV, using `rows`, `header` and `columns`
 //! - `shape`: what a record becomes, MongoDB's by `extended_json`; `line`: the write of it, by the collection's type
 //! - `reading`: records as batches; `repeats`: keys that come twice; `import`: batches in flight, in order; `checkpoint`: how far it came
-//! - `split` and `counters`: keys that exceed one write; `resume` and `drops`: whether earlier writes are still in the collection
+//! - `counters`: sums that exceed one write; `resume` and `drops`: whether earlier writes are still in the collection
 //!
 //! `export` writes pages to a file that is whole or named `.part`; `form` makes CSV or gzip of it.
 //! `leaves` has the lines of type Revisions, both ways;
@@ -40,7 +40,6 @@ mod sending;
 mod shape;
 mod siblings;
 pub(crate) mod source;
-mod split;
 mod table;
 #[cfg(test)]
 mod tests;

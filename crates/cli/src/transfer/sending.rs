@@ -5,9 +5,9 @@ use std::collections::HashSet;
 use atoll_api::http::{BatchItem, BatchItems, Reason};
 use atoll_api::manifest::DataType;
 use atoll_client::{Client, ClientError, WriteOptions};
+use atoll_node::split::{PAYLOAD_BYTES_MAX, needs_level_ten, split};
 use futures_util::future::join_all;
 
-use super::split::{PAYLOAD_BYTES_MAX, needs_level_ten, split};
 use super::{counters, siblings};
 use crate::failure::Failure;
 

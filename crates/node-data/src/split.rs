@@ -1,4 +1,4 @@
-//! Splits the write of a large key into parts that each fit the limits of one write.
+//! Splits the write of a large key into parts that each fit the limits of one write, for imports and restores.
 //!
 //! Applying all parts in order equals the original write, even after an earlier attempt stopped halfway.
 
@@ -11,7 +11,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value};
 
 /// Leaves space for the key and the rest of the request.
-pub(super) const PAYLOAD_BYTES_MAX: usize = REQUEST_BYTES_MAX - (16 << 10);
+pub const PAYLOAD_BYTES_MAX: usize = REQUEST_BYTES_MAX - (16 << 10);
 /// The store's limit for the path of a Document's field, in which each name takes two extra bytes.
 const PATH_BYTES_MAX: usize = 4096;
 /// Smaller values of declared fields, such as foreign keys, never get a placeholder.
@@ -22,7 +22,7 @@ const OVERSIZED: &str = r#","oversized":true}"#;
 /// Parts that set at most `slots_max` fields or elements each. Returns `None` if something indivisible is too large.
 ///
 /// A Document's first part has the fields at the JSON pointers `declared`, which can be required or select the home region.
-pub(super) fn split(
+pub fn split(
     write: &BatchItem,
     data_type: DataType,
     declared: &[String],
@@ -95,7 +95,7 @@ pub(super) fn split(
 }
 
 /// Whether a part appends to a Mixed key, merges into a Document, or is oversized.
-pub(super) fn needs_level_ten(part: &BatchItem, data_type: DataType) -> bool {
+pub fn needs_level_ten(part: &BatchItem, data_type: DataType) -> bool {
     (data_type == DataType::Mixed && part.patch.is_some())
         || (data_type == DataType::Document && part.ops.is_some())
         || part
@@ -264,7 +264,9 @@ impl Packer {
 
 /// An upper bound for what a value adds to a part.
 fn bytes_of(path: &[&str], value: &Value) -> usize {
-    let names = path.iter().map(|name| crate::json::quoted(name).len() + 5);
+    let names = path
+        .iter()
+        .map(|name| Value::from(*name).to_string().len() + 5);
     names.sum::<usize>() + value.to_string().len()
 }
 
