@@ -1,6 +1,6 @@
 //! Checks that the first row of a table names the columns, and is neither data nor a title.
 //!
-//! Words alone cannot tell a header from a record. Only evident data is rejected, and the caller reports every uncertain header.
+//! `Land,50` can be a header, and `Ann,30` a record, so values beside the key prove nothing. Only evident data is rejected, and the caller reports every uncertain header.
 
 use std::collections::HashSet;
 
@@ -28,17 +28,28 @@ pub(super) fn check_names(names: &[String]) -> Result<(), String> {
     Ok(())
 }
 
-/// Rejects a first row that is evidently a title, or a record like those `below`.
-pub(super) fn check_plausible(first: &Row, below: &[Row]) -> Result<(), String> {
+/// Why a first row may not be the header.
+pub(super) struct Doubt {
+    pub(super) problem: String,
+    /// The row is a title, its key is like the keys below, or it has a value that names no column.
+    pub(super) is_evident: bool,
+}
+
+/// Finds a first row that looks like a title, or like the records `below`.
+pub(super) fn check_plausible(first: &Row, below: &[Row]) -> Result<(), Doubt> {
     let (names, line) = (first.words(), first.line);
     for row in below.iter().take(ROWS_COMPARED) {
         let words = row.words();
         if words.len() > names.len() && key::usual(&words).is_some() && key::usual(&names).is_none()
         {
-            return Err(format!(
+            let problem = format!(
                 "line {line} looks like a title, and line {} like the header row",
                 row.line
-            ));
+            );
+            return Err(Doubt {
+                problem,
+                is_evident: true,
+            });
         }
     }
     let has_label = (0..names.len()).any(|index| is_label(&names[index], &column(below, index)));
@@ -48,11 +59,16 @@ pub(super) fn check_plausible(first: &Row, below: &[Row]) -> Result<(), String> 
     );
     match data.first() {
         Some(&index) if !(has_label || starts_with_key || is_series(&names, &data)) => {
-            Err(format!(
+            let problem = format!(
                 "line {line} looks like data, not a header row: column {} would be named `{:.60}`",
                 index + 1,
                 names[index]
-            ))
+            );
+            let is_evident = index == 0 || data.iter().any(|&other| is_never_a_name(&names[other]));
+            Err(Doubt {
+                problem,
+                is_evident,
+            })
         }
         _ => Ok(()),
     }
@@ -110,12 +126,18 @@ fn is_data(name: &str, column: &[&str]) -> bool {
         && column
             .iter()
             .any(|cell| without_digits(cell) == without_digits(name));
-    let is_hex_id =
-        |text: &str| text.len() >= 16 && text.chars().all(|c| c.is_ascii_hexdigit() || c == '-');
     is_numbered
         || (is_hex_id(name) && column.iter().copied().any(is_hex_id))
         || (is_email(name) && column.iter().copied().any(is_email))
         || name == "\\N"
+}
+
+fn is_never_a_name(text: &str) -> bool {
+    is_email(text) || is_hex_id(text) || text == "\\N"
+}
+
+fn is_hex_id(text: &str) -> bool {
+    text.len() >= 16 && text.chars().all(|c| c.is_ascii_hexdigit() || c == '-')
 }
 
 fn is_email(text: &str) -> bool {

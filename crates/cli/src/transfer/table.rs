@@ -109,10 +109,19 @@ impl<R: BufRead> Table<R> {
                 .any(|(name, column)| column.is_named && has(name));
         match header::check_plausible(first, below) {
             Ok(()) if is_named => return Ok(()),
-            Err(problem) if !is_named && !columns.keys().map(String::as_str).any(has) => {
-                return Err(invalid_header(problem));
+            Err(doubt)
+                if doubt.is_evident
+                    && !is_named
+                    && !columns.keys().map(String::as_str).any(has) =>
+            {
+                return Err(invalid_header(doubt.problem));
             }
-            Ok(()) | Err(_) => {}
+            Err(doubt) => {
+                self.warnings.add("data", "", || {
+                    format!("A record may be missing: {}.", doubt.problem)
+                });
+            }
+            Ok(()) => {}
         }
         self.warnings.add("header", "", || {
             format!("Line {} was read as the header row, and not imported: {:.200}. If it is a record, import again with --columns NAMES.", first.line, key::listed(&names))
@@ -166,10 +175,10 @@ impl<R: BufRead> Table<R> {
         let (mut members, empty) = (Vec::new(), Cell::default());
         for (index, column) in self.columns.iter_mut().enumerate() {
             let cell = row.cells.get(index).unwrap_or(&empty);
-            if column.is_key && cell.text.eq_ignore_ascii_case("total") {
+            if column.is_key && is_footer(&cell.text) {
                 self.warnings.add("total", "", || {
                     format!(
-                        "Line {} looks like a totals row, and was imported as the key `{}`.",
+                        "Line {} looks like a totals row or footer, and was imported as the key `{}`.",
                         row.line, cell.text
                     )
                 });
@@ -197,6 +206,13 @@ impl<R: BufRead + Send> Records for Table<R> {
     fn warnings(&self) -> Vec<String> {
         self.warnings.messages()
     }
+}
+
+/// A spreadsheet's totals, the end marker of PostgreSQL's COPY, or psql's row count.
+fn is_footer(key: &str) -> bool {
+    key.eq_ignore_ascii_case("total")
+        || matches!(key, "\\." | "(1 row)")
+        || (key.starts_with('(') && key.ends_with(" rows)"))
 }
 
 fn detect_dialect(
@@ -232,12 +248,13 @@ fn detect_dialect(
         return dialect;
     }
     let is_valid = |quoting: Quoting| sample_rows(sample, Dialect { quoting, ..dialect }).1;
-    let has_nulls = lines
+    let has_copy_marker = lines
         .iter()
         .flat_map(|row| &row.cells)
-        .any(|cell| cell.text == "\\N");
+        .any(|cell| cell.text == "\\N")
+        || lines.last().is_some_and(|row| row.raw.trim_end() == "\\.");
     let starts_quoted = first.first().is_some_and(|cell| cell.text.starts_with('"'));
-    let (quoting, finding) = if has_nulls && !starts_quoted && is_valid(Quoting::Backslash) {
+    let (quoting, finding) = if has_copy_marker && !starts_quoted && is_valid(Quoting::Backslash) {
         (
             Quoting::Backslash,
             "The file was read as PostgreSQL's text format, with backslash escapes",

@@ -91,6 +91,26 @@ fn a_detected_convention_is_applied_and_reported() {
             json!({"a": "1,2"}),
             "--decimal comma",
         ),
+        (
+            "Land,50\nfj,7\n",
+            json!({"fj": {"Land": "fj", "50": 7}}),
+            "not imported: Land, 50",
+        ),
+        (
+            "ann,30\nbob,25\n",
+            json!({"bob": {"ann": "bob", "30": 25}}),
+            "A record may be missing: line 1 looks like data",
+        ),
+        (
+            "id\tvalue\na\tx\\ty\n\\.\n",
+            json!({"a": "x\ty"}),
+            "PostgreSQL",
+        ),
+        (
+            "id,value\na,x\n(1 row)\n",
+            json!({"a": "x", "(1 row)": ""}),
+            "footer",
+        ),
         ("id;value\na;1.250\n", json!({"a": 1.25}), "ambiguous"),
         (
             "id,value\na,1\nb,n/a\n",
@@ -134,7 +154,6 @@ fn ambiguous_input_is_rejected_with_its_cause() {
         ),
         ("1,Ann\n2,Bob\n", "", "line 1 looks like data"),
         ("u9,Ann\nu10,Bob\n", "", "line 1 looks like data"),
-        ("ann,30\nbob,25\n", "", "line 1 looks like data"),
         ("1,2,3\n4,5,6\n", "", "line 1 looks like data"),
         ("ann,a@b.ch\nbob,b@b.ch\n", "", "line 1 looks like data"),
         ("1,Boise,ID\n2,Reno,NV\n", "", "line 1 looks like data"),
