@@ -99,6 +99,8 @@ impl Level {
     pub const LOG_RUNS: Level = Level::TENTH;
     /// Documents have the operation `merge`.
     pub const DOCUMENT_MERGES: Level = Level::TENTH;
+    /// In a batch, a delete has the home of a write to its key that directly precedes it.
+    pub const DELETES_FOLLOW_HOME: Level = Level::TENTH;
     /// Operations accept the flag `oversized`.
     pub const OVERSIZED_WRITES: Level = Level::TENTH;
     /// Deleted and expired counters are garbage-collected.

@@ -22,6 +22,7 @@ const OVERSIZED: &str = r#","oversized":true}"#;
 /// Parts that set at most `slots_max` fields or elements each. Returns `None` if something indivisible is too large.
 ///
 /// A Document's first part has the fields at the JSON pointers `declared`, which can be required or select the home region.
+/// The home field must be listed first. Every part repeats it, so that all parts have one home.
 pub fn split(
     write: &BatchItem,
     data_type: DataType,
@@ -129,6 +130,8 @@ fn in_base64(part: &str) -> Option<String> {
 struct Packer {
     parts: Vec<String>,
     current: Value,
+    /// The path and value of a field that every part has.
+    repeated: Option<(Vec<String>, Value)>,
     /// Upper bounds for what `current` adds.
     slots: usize,
     bytes: usize,
@@ -161,6 +164,11 @@ impl Packer {
             };
             let (path, value) = leaves.remove(index);
             let bytes = bytes_of(&path, value);
+            if self.slots == 0 && bytes <= SMALL_FIELD_BYTES && !value.is_null() {
+                let owned = path.iter().copied().map(String::from).collect();
+                self.repeated = Some((owned, value.clone()));
+                self.bytes_max -= bytes;
+            }
             if bytes <= SMALL_FIELD_BYTES || self.bytes + bytes <= self.bytes_max / 2 {
                 self.set(&path, value);
                 continue;
@@ -255,6 +263,13 @@ impl Packer {
 
     fn flush(&mut self) {
         if self.slots > 0 {
+            if let Some((path, value)) = &self.repeated {
+                let mut place = &mut self.current;
+                for name in path {
+                    place = &mut place[name.as_str()];
+                }
+                place.clone_from(value);
+            }
             self.parts.push(self.current.to_string());
         }
         (self.slots, self.bytes) = (0, 0);
@@ -321,6 +336,16 @@ mod tests {
             r#"{"ops":{"merge":{"a":{"c":null}}}}"#,
             r#"{"patch":{"a":{"b":1}}}"#,
             r#"{"patch":{"e":{},"f":[null]}}"#,
+        ];
+        assert_eq!(parts(DataType::Document, &document, 2).unwrap(), expected);
+    }
+
+    #[test]
+    fn every_part_has_the_home_field() {
+        let document = json!({"a": 1, "b": 2, "d": "us"});
+        let expected = [
+            r#"{"put":{"d":"us","a":1}}"#,
+            r#"{"patch":{"b":2,"d":"us"}}"#,
         ];
         assert_eq!(parts(DataType::Document, &document, 2).unwrap(), expected);
     }

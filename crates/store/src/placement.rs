@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use atoll_core::drops::Dropping;
 use atoll_core::generated::Ids;
 use atoll_core::home::{Declaration, HomeBy, Place, Subject};
-use atoll_core::intent::{Intent, Refusal, Rejection};
+use atoll_core::intent::{Action, Intent, Refusal, Rejection};
 use atoll_core::view::Lens;
-use atoll_core::{CollectionName, Key, MemberState, RegionName, ReplicaId, VersionVector};
+use atoll_core::{CollectionName, Key, Level, MemberState, RegionName, ReplicaId, VersionVector};
 
 use crate::catalog::Catalog;
 use crate::command::Request;
@@ -186,6 +186,15 @@ impl Placement<'_> {
         for (operation, intent) in request.intents.iter().enumerate() {
             let refuse = |refusal: Refusal, detail| Ok(Err(refusal.of(Some(operation), detail)));
             let (collection, key) = (&intent.collection, intent.key.as_str());
+            // The previous write can set the home field, which the state does not have yet.
+            if self.catalog.level >= Level::DELETES_FOLLOW_HOME
+                && intent.action == Action::Delete
+                && let Some(previous) = request.intents[..operation].last()
+                && previous.collection == intent.collection
+                && previous.key == intent.key
+            {
+                continue;
+            }
             let home = match self.place(state, request, intent)? {
                 Place::Anywhere => None,
                 Place::Here => self.catalog.regions.name(self.me).cloned(),
