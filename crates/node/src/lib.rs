@@ -13,7 +13,7 @@ mod serving;
 mod start;
 
 pub use atoll_node_data::split;
-pub use atoll_node_data::yjs::parts::split as split_text;
+pub use atoll_node_data::yjs::parts as text_parts;
 pub use atoll_node_host::{config, limits, surroundings, telemetry};
 pub use atoll_node_raft::write_error::WriteError;
 pub use config::NodeConfig;

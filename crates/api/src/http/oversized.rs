@@ -6,8 +6,8 @@ use super::VALUE_BYTES_MAX;
 
 /// The media type of a Yjs update that may take a text up to [`TEXT_BYTES_MAX`].
 pub const TEXT_PART: &str = "application/vnd.atoll.text-part";
-/// A larger text could not be compacted, because its snapshot is one log entry.
-pub const TEXT_BYTES_MAX: usize = atoll_core::extent::ENTRY_BYTES_MAX;
+/// 16 regions can add 16 MiB each, which is also the most that an export reads. The rest is for the framing of parts.
+pub const TEXT_BYTES_MAX: usize = 272 << 20;
 /// For a field's path with every character escaped.
 const PATH_BYTES: usize = 32 << 10;
 

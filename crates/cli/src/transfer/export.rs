@@ -92,16 +92,6 @@ impl Export {
         bar.set_position(sink.kept);
         let (mut written, resume_at) = (0, sink.resume_at());
         let mut write = |items: &[KeyItem], deleted: &[String]| {
-            for item in items {
-                if data_type == Some(DataType::Text)
-                    && let Some(limit) = texts::exceeded_limit(item)
-                {
-                    output::note(&format!(
-                        "An import will reject key {:?}: {limit}. Reduce the value, or take a backup.",
-                        item.key
-                    ));
-                }
-            }
             written += items.len() as u64;
             bar.set_position(sink.kept + written);
             sink.write(items, deleted)

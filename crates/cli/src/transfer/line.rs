@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use atoll_api::http::{BatchItem, ExpiresAfter, KeyItem, RawJson};
+use atoll_api::http::{BatchItem, ExpiresAfter, KeyItem, RawJson, oversized};
 use atoll_api::manifest::DataType;
 use serde_json::{Map, Value, json};
 
@@ -191,6 +191,9 @@ pub(super) fn holds_objects(data_type: DataType) -> bool {
 pub(super) fn bytes_max(data_type: DataType) -> usize {
     if data_type == DataType::Revisions {
         atoll_client::Client::COUCH_BYTES_MAX
+    } else if data_type == DataType::Text {
+        // In base64.
+        oversized::TEXT_BYTES_MAX / 3 * 4
     } else {
         // The largest response that an export accepts.
         256 << 20

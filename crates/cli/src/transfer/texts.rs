@@ -2,13 +2,12 @@
 
 use atoll_api::http::{BatchItem, KeyItem, REQUEST_BYTES_MAX, Reason, oversized};
 use atoll_client::{Client, Content, ReadOptions, WriteOptions};
+use atoll_node::text_parts::{PART_BYTES, has_too_many_changes, split};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 
 use crate::failure::Failure;
-
-const PART_BYTES: usize = 8 << 20;
 
 /// `None` for a text that was deleted since it was listed.
 pub(super) async fn read(
@@ -45,6 +44,7 @@ pub(super) async fn write(client: &Client, line: &BatchItem) -> Result<(), Failu
             Ok(_) => return Ok(()),
             // The ordinary limit counts an update even if the text already contains it.
             Err(error) if error.reason() == Some(Reason::TooLarge) => {}
+            Err(_) if has_too_many_changes(&update) => {}
             Err(error) => return Err(error.into()),
         }
     }
@@ -54,20 +54,11 @@ pub(super) async fn write(client: &Client, line: &BatchItem) -> Result<(), Failu
     Ok(())
 }
 
-/// Why an import would reject an exported text.
-pub(super) fn exceeded_limit(item: &KeyItem) -> Option<String> {
-    let encoded = item
-        .value_base64
-        .as_deref()
-        .filter(|text| text.len() > PART_BYTES)?;
-    parts(&STANDARD.decode(encoded).ok()?).err()
-}
-
 fn parts(update: &[u8]) -> Result<Vec<Vec<u8>>, String> {
-    let parts = atoll_node::split_text(update, PART_BYTES)
-        .map_err(|error| format!("invalid Yjs update: {error}"))?;
+    let parts =
+        split(update, PART_BYTES).map_err(|error| format!("invalid Yjs update: {error}"))?;
     if parts.iter().map(Vec::len).sum::<usize>() > oversized::TEXT_BYTES_MAX {
-        return Err("the text exceeds 48 MiB".to_owned());
+        return Err("the text exceeds 272 MiB".to_owned());
     }
     Ok(parts)
 }

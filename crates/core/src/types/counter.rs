@@ -140,6 +140,13 @@ pub(super) fn count<S: ReadState>(
         let problem = format!("the counter would overflow 64 bits: {after}");
         return Err(Rejection::InvalidValue(problem).into());
     }
+    if is_oversized
+        && after.unsigned_abs() > before.unsigned_abs()
+        && counter_terms(after).is_none()
+    {
+        let problem = format!("the counter would overflow the range of imports: {after}");
+        return Err(Rejection::InvalidValue(problem).into());
+    }
     writes.push(SlotWrite::Add {
         path: path.clone(),
         delta: increment,

@@ -19,6 +19,16 @@ const RUNS_MAX: u64 = 2_000_000;
 pub(crate) fn update<'a>(
     update: &'a [u8],
     deleted: &mut Clocks,
+    visit: impl FnMut(Run<'a>),
+) -> Result<(), Malformed> {
+    update_within(update, RUNS_MAX, deleted, visit)
+}
+
+/// Like [`update`], with another limit. A whole text can have more runs than one update.
+pub(super) fn update_within<'a>(
+    update: &'a [u8],
+    runs_max: u64,
+    deleted: &mut Clocks,
     mut visit: impl FnMut(Run<'a>),
 ) -> Result<(), Malformed> {
     let (reader, mut clients, mut runs) = (&mut Reader(update), Clients::default(), 0);
@@ -26,7 +36,7 @@ pub(crate) fn update<'a>(
         let (count, client) = (reader.number()?, clients.read(reader)?);
         let mut clock = reader.number()?;
         runs += count;
-        if runs > RUNS_MAX || count == 0 {
+        if runs > runs_max || count == 0 {
             return Err(Malformed(
                 "a listed client has no changes, or there are more than 2,000,000 changes",
             ));

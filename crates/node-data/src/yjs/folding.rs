@@ -5,6 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use atoll_api::http::Reason;
+use atoll_core::extent::ENTRY_BYTES_MAX;
 use atoll_core::intent::{Intent, Precondition, Rejection};
 use atoll_core::text::Fold;
 use atoll_core::{Timestamp, view};
@@ -82,6 +83,10 @@ async fn attempt(text: &Text, wanted: Option<Fold>) -> Result<u64, DataError> {
             } else {
                 updates::bundle(&parts)
             }?;
+            // The text stays in its pieces until enough of it is deleted.
+            if update.len() > ENTRY_BYTES_MAX {
+                return Ok((Vec::new(), stored.bytes()));
+            }
             let bytes = (stored.bytes() + update.len() as u64)
                 .saturating_sub(parts.iter().map(|part| part.len() as u64).sum());
             Ok(match fold {

@@ -13,6 +13,8 @@ use super::run::Run;
 use super::{decode, encode, folding, updates};
 use crate::{DataError, Text};
 
+/// The size of the parts that imports and restores write.
+pub const PART_BYTES: usize = 8 << 20;
 /// An upper bound for the encoding of a deleted range, and of a run without its parent and content.
 const FRAMING_BYTES: usize = 64;
 
@@ -22,7 +24,9 @@ const FRAMING_BYTES: usize = 64;
 /// If the update cannot be decoded.
 pub fn split(update: &[u8], part_bytes: usize) -> Result<Vec<Vec<u8>>, Malformed> {
     let (mut runs, mut deleted) = (Vec::new(), Clocks::default());
-    decode::update(update, &mut deleted, |run| cut(run, part_bytes, &mut runs))?;
+    decode::update_within(update, u64::MAX, &mut deleted, |run| {
+        cut(run, part_bytes, &mut runs)
+    })?;
     runs.sort_unstable_by_key(|run: &Run<'_>| run.id);
     deleted.settle();
     // Deletes come first, so that an interrupted import shows no deleted content.
@@ -44,6 +48,12 @@ pub fn split(update: &[u8], part_bytes: usize) -> Result<Vec<Vec<u8>>, Malformed
     Ok(parts)
 }
 
+/// Whether only the number of its changes makes an update invalid.
+pub fn has_too_many_changes(update: &[u8]) -> bool {
+    decode::update(update, &mut Clocks::default(), |_| ()).is_err()
+        && decode::update_within(update, u64::MAX, &mut Clocks::default(), |_| ()).is_ok()
+}
+
 /// The update to write for a checked part. It is empty if the text already contains the part.
 pub async fn admit(text: &Text, part: Bytes) -> Result<Bytes, DataError> {
     // A failed compaction is logged, and the next one does its work.
@@ -63,7 +73,7 @@ pub async fn admit(text: &Text, part: Bytes) -> Result<Bytes, DataError> {
 /// Rejects `more` bytes that would make even an oversized text too large.
 pub(crate) fn check_room(bytes: u64, more: usize) -> Result<(), Rejection> {
     if bytes + more as u64 > TEXT_BYTES_MAX as u64 {
-        let problem = "the text would exceed the 48 MiB limit for imports and restores";
+        let problem = "the text would exceed the 272 MiB limit for imports and restores";
         return Err(Rejection::TooLarge(problem.into()));
     }
     Ok(())
@@ -87,11 +97,27 @@ fn cut<'a>(mut run: Run<'a>, bytes_max: usize, pieces: &mut Vec<Run<'a>>) {
 mod tests {
     use yrs::{Doc, GetString as _, Text as _, Transact as _};
 
-    use super::{Bytes, split, updates};
+    use super::{Bytes, PART_BYTES, has_too_many_changes, split, updates};
     use crate::yjs::document::with_document;
 
     fn text_of(doc: &Doc) -> String {
         doc.get_or_insert_text("t").get_string(&doc.transact())
+    }
+
+    #[test]
+    fn a_text_with_too_many_changes_has_valid_parts() {
+        // One client inserts 2^21 empty binary values into the root `t`, and deletes nothing.
+        let mut update: Vec<u8> = vec![1, 0x80, 0x80, 0x80, 1, 7, 0];
+        update.extend([3, 1, 1, b't', 0].repeat(1 << 21));
+        assert!(!has_too_many_changes(&update), "it is truncated");
+        update.push(0);
+        assert!(has_too_many_changes(&update));
+        let parts = split(&update, PART_BYTES).unwrap();
+        let parts: Vec<Bytes> = parts.into_iter().map(Bytes::from).collect();
+        assert_eq!(
+            updates::state_vector(&parts).unwrap(),
+            [1, 7, 0x80, 0x80, 0x80, 1]
+        );
     }
 
     #[test]

@@ -326,3 +326,22 @@ async fn a_drop_during_an_import_fails_the_import() {
         "{error}"
     );
 }
+
+#[tokio::test]
+async fn the_largest_counter_that_a_region_accepts_can_be_imported() {
+    let store = Store::start(&manifest(&[
+        ("sums", "type: Counter"),
+        ("sums-copy", "type: Counter"),
+    ]))
+    .await;
+    let ops = json!({"increment": i64::MAX, "oversized": true});
+    let operations = vec![json!({"collection": "sums", "key": "k", "ops": ops}); 256];
+    let batch = json!({"operations": operations});
+    store.ok(&format!("eu POST /v1/batch {batch}")).await;
+    let script = r#"
+        eu POST sums/keys/k/ops {"increment": 1, "oversized": true} => 400 overflow
+        settle
+    "#;
+    store.play(script).await;
+    assert!(round_trip(&store, "sums").contains(":2361183241434822606592"));
+}
