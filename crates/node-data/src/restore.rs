@@ -1,9 +1,10 @@
 //! Writes keys of an archive's moment into the running store.
 //!
 //! [`restoring`] compares page by page with the moment, which [`scratch`] holds. [`reverting`] decides for one key, and
-//! [`writing_back`] writes many. [`texts`] and [`databases`] are for those two types.
+//! [`writing_back`] writes many, using [`large_keys`]. [`texts`] and [`databases`] are for those two types.
 
 mod databases;
+mod large_keys;
 pub mod restoring;
 mod reverting;
 pub mod scratch;

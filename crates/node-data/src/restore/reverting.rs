@@ -162,7 +162,8 @@ fn writes(data_type: DataType, then: &Shown) -> serde_json::Result<Vec<Action>> 
             .map(|part| ops(format!(r#"{{"add":{part}}}"#)))
             .collect(),
         DataType::Map => {
-            let mut actions = Vec::new();
+            // Counters come first, because only the first write of a large key is idempotent.
+            let (mut actions, mut others) = (Vec::new(), Vec::new());
             for (name, value) in serde_json::from_slice::<BTreeMap<String, &RawValue>>(text)? {
                 let kind = then.kinds.get(&name);
                 let name = serde_json::to_string(&name)?;
@@ -176,12 +177,13 @@ fn writes(data_type: DataType, then: &Shown) -> serde_json::Result<Vec<Action>> 
                     Some(FieldKind::Set) => ("add", parts(value.get().as_bytes())?),
                     Some(FieldKind::Register) | None => ("put", vec![value.to_string()]),
                 };
-                actions.extend(
+                others.extend(
                     parts
                         .iter()
                         .map(|part| ops(format!(r#"{{"{operation}":{{{name}:{part}}}}}"#))),
                 );
             }
+            actions.append(&mut others);
             actions
         }
         DataType::Register

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use atoll_core::intent::{Action, Intent, Precondition};
+use atoll_core::extent::ENTRY_BYTES_MAX;
+use atoll_core::intent::{Action, Intent, Precondition, Rejection};
 use atoll_core::text::Change as TextChange;
 use atoll_core::{CollectionName, Key, VersionVector, view};
 use atoll_store::texts::Reader;
@@ -18,11 +19,15 @@ use atoll_node_region::backup::jobs::Failure;
 
 /// A compaction between the read and the write fails the write's condition, so the text is read again.
 const ATTEMPTS_MAX: usize = 8;
+/// Leaves space for the rest of the log entry.
+const UPDATE_BYTES_MAX: usize = ENTRY_BYTES_MAX - (64 << 10);
 
 /// How a text differs from what it was.
 struct Difference {
     change: Change,
     actions: Vec<Action>,
+    /// The further parts of an update that exceeds one write.
+    rest: Vec<Action>,
     /// The fingerprint of its slots.
     seen: u128,
     /// Whether a client has updated or deleted it since the restore began.
@@ -68,6 +73,7 @@ impl Restore {
             let Difference {
                 change,
                 actions,
+                rest,
                 seen,
                 is_edited,
                 is_erased,
@@ -100,7 +106,12 @@ impl Restore {
                 change,
                 intents,
             };
-            if writing.write_if_unchanged(write).await? {
+            let further = |action: Action| Intent {
+                precondition: Some(Precondition::Present),
+                ..Intent::new(collection.clone(), key.clone(), action)
+            };
+            let rest: Vec<Intent> = rest.into_iter().map(further).collect();
+            if writing.write_if_unchanged(write, rest).await? {
                 return Ok(());
             }
         }
@@ -142,6 +153,7 @@ fn difference(
     let difference = Difference {
         change,
         actions,
+        rest: Vec::new(),
         seen: view::fingerprint(&now.slots),
         is_edited: now.text.has_edits_outside(began),
         is_erased,
@@ -159,6 +171,7 @@ async fn with_update(
         contents.stored_bytes.max(contents.was.len() as u64) > yjs::TEXT_BYTES_MAX as u64;
     let update = match difference.is_erased {
         true => Some(contents.was),
+        false if contents.was == contents.is => None,
         false => text.data.revert_text(contents.was, contents.is).await?,
     };
     let added_bytes = update.as_ref().map_or(0, Bytes::len);
@@ -167,8 +180,22 @@ async fn with_update(
     } else {
         yjs::check_room(contents.stored_bytes, added_bytes)?;
     }
-    difference
-        .actions
-        .extend(update.map(|update| TextChange::Update(update).action()));
+    if let Some(update) = update {
+        difference.rest = text
+            .data
+            .work()
+            .run_sized(added_bytes, || in_parts(update))?;
+        difference.actions.push(difference.rest.remove(0));
+    }
     Ok((!difference.actions.is_empty()).then_some(difference))
+}
+
+/// One or more updates that each fit a write.
+fn in_parts(update: Bytes) -> Result<Vec<Action>, Rejection> {
+    if update.len() <= UPDATE_BYTES_MAX && !yjs::parts::has_too_many_changes(&update) {
+        return Ok(vec![TextChange::Update(update).action()]);
+    }
+    let parts = yjs::parts::split(&update, yjs::parts::PART_BYTES)?;
+    let action = |part: Vec<u8>| TextChange::Update(part.into()).action();
+    Ok(parts.into_iter().map(action).collect())
 }

@@ -9,8 +9,9 @@ use atoll_api::http::Restored;
 use atoll_core::idempotency::{Derived, IdempotencyKey, request_hash};
 use atoll_core::intent::{Intent, PARTS_MAX, Refusal, Rejection};
 use atoll_core::retries::Generation;
-use atoll_core::{CollectionName, Key, Level};
+use atoll_core::{CollectionName, Key, Level, VersionVector};
 
+use super::large_keys;
 use super::reverting::Change;
 use crate::{Data, DataError, Write};
 use atoll_node_host::memory::{Pool, Reservation};
@@ -21,9 +22,9 @@ use atoll_node_region::backup::jobs::Failure;
 const EXAMPLES_MAX: u64 = 5;
 /// Of the keys that wait; and of those that are tried in one write.
 const WAITING_BYTES_MAX: usize = 64 << 20;
-const TOGETHER_BYTES_MAX: usize = 8 << 20;
+pub(super) const TOGETHER_BYTES_MAX: usize = 8 << 20;
 /// What a key costs beside its values.
-const KEY_BYTES: usize = 256;
+pub(super) const KEY_BYTES: usize = 256;
 const PASSES_MAX: usize = 32;
 /// Writes of one key each that are on their way at once.
 const AT_ONCE: usize = 64;
@@ -75,7 +76,7 @@ impl WritingBack {
                 writes = self.write_together(writes).await?;
             }
             for write in writes {
-                let sent = send(&self.data, Write::of(write.intents.clone())).await?;
+                let (write, sent) = send_key(self.data.clone(), write).await?;
                 self.note(write, sent);
             }
         }
@@ -83,10 +84,25 @@ impl WritingBack {
     }
 
     /// Returns false, and counts nothing, if the key has changed since it was read.
-    pub(super) async fn write_if_unchanged(&mut self, write: KeyWrite) -> Result<bool, Failure> {
-        let sent = send(&self.data, Write::of(write.intents.clone())).await?;
+    /// The intents in `rest` follow one at a time, so they must commute with the writes of clients.
+    pub(super) async fn write_if_unchanged(
+        &mut self,
+        write: KeyWrite,
+        rest: Vec<Intent>,
+    ) -> Result<bool, Failure> {
+        let mut sent = send(&self.data, Write::of(write.intents.clone())).await?;
         if matches!(sent, Sent::Refused(Rejection::PreconditionFailed(_))) {
             return Ok(false);
+        }
+        for intent in rest {
+            if !matches!(sent, Sent::Done(_)) {
+                break;
+            }
+            sent = match send(&self.data, Write::of(vec![intent])).await {
+                Ok(Sent::Refused(why)) => Sent::Incomplete(why.to_string()),
+                Ok(next) => next,
+                Err(failure) => Sent::Incomplete(failure.detail),
+            };
         }
         self.note(write, sent);
         Ok(true)
@@ -100,11 +116,11 @@ impl WritingBack {
             return Ok(writes);
         }
         let together = writes.iter().flat_map(|one| one.intents.clone()).collect();
-        if !matches!(send(&self.data, Write::of(together)).await?, Sent::Done) {
+        if !matches!(send(&self.data, Write::of(together)).await?, Sent::Done(_)) {
             return Ok(writes);
         }
         for write in writes {
-            self.note(write, Sent::Done);
+            self.count(&write.collection, &write.key, Ok(write.change));
         }
         Ok(Vec::new())
     }
@@ -112,7 +128,7 @@ impl WritingBack {
     /// Each under an idempotency key, so that sums count once when two regions restore them while they are cut off.
     pub(super) async fn write_sums(&mut self, writes: Vec<KeyWrite>) -> Result<(), Failure> {
         let data = self.data.clone();
-        let sending = stream::iter(writes).map(move |write| send_once(data.clone(), write));
+        let sending = stream::iter(writes).map(move |write| send_key(data.clone(), write));
         let mut sent = sending.buffered(AT_ONCE).boxed();
         while let Some((write, sent)) = sent.try_next().await? {
             self.note(write, sent);
@@ -163,7 +179,7 @@ impl WritingBack {
 
     fn note(&mut self, write: KeyWrite, sent: Sent) {
         let outcome = match sent {
-            Sent::Done | Sent::Repeated => Ok(write.change),
+            Sent::Done(_) | Sent::Repeated => Ok(write.change),
             Sent::Refused(Rejection::PreconditionFailed(_)) => Ok(Change::Keep),
             Sent::Refused(why)
                 if may_wait(&why) && self.waiting_memory.bytes() < WAITING_BYTES_MAX =>
@@ -173,13 +189,16 @@ impl WritingBack {
                 return self.waiting.push((write, why));
             }
             Sent::Refused(why) => Err(why.to_string()),
+            Sent::Incomplete(why) => Err(format!(
+                "the key is only partly restored ({why}); restore it again with --mode AsOf"
+            )),
         };
         self.count(&write.collection, &write.key, outcome);
     }
 }
 
 impl KeyWrite {
-    fn texts(&self) -> impl Iterator<Item = &[u8]> {
+    pub(super) fn texts(&self) -> impl Iterator<Item = &[u8]> {
         self.intents.iter().map(|intent| intent.action.payload())
     }
 
@@ -188,11 +207,14 @@ impl KeyWrite {
     }
 }
 
-enum Sent {
-    Done,
+pub(super) enum Sent {
+    /// With all that the deciding region had applied directly afterwards.
+    Done(VersionVector),
     /// Its idempotency key was known: nothing was written.
     Repeated,
     Refused(Rejection),
+    /// Why only some parts of a large key were written.
+    Incomplete(String),
 }
 
 fn may_wait(why: &Rejection) -> bool {
@@ -205,10 +227,10 @@ fn may_wait(why: &Rejection) -> bool {
     )
 }
 
-async fn send(data: &Data, write: Write) -> Result<Sent, Failure> {
+pub(super) async fn send(data: &Data, write: Write) -> Result<Sent, Failure> {
     match Box::pin(data.write(write)).await.result {
         Ok(receipt) if receipt.written.repeats => Ok(Sent::Repeated),
-        Ok(_) => Ok(Sent::Done),
+        Ok(receipt) => Ok(Sent::Done(receipt.written.session)),
         Err(DataError::Write(WriteError::Rejected(rejection)))
             if data.node().admission().may_originate().is_ok() =>
         {
@@ -218,23 +240,37 @@ async fn send(data: &Data, write: Write) -> Result<Sent, Failure> {
     }
 }
 
-/// Below level 10, an earlier restore may have used the idempotency key. The write's condition prevents a repeat.
-async fn send_once(data: Data, write: KeyWrite) -> Result<(KeyWrite, Sent), Failure> {
-    let mut sent = send(&data, with_idempotency_key(&data, &write)).await?;
-    if matches!(
-        sent,
-        Sent::Repeated | Sent::Refused(Rejection::IdempotencyKeyReused(_))
-    ) {
-        sent = send(&data, Write::of(write.intents.clone())).await?;
-    }
+async fn send_key(data: Data, mut write: KeyWrite) -> Result<(KeyWrite, Sent), Failure> {
+    let sent = Box::pin(large_keys::send(&data, &mut write)).await?;
     Ok((write, sent))
 }
 
+/// Writes the first `count` intents of a key atomically.
+pub(super) async fn send_first(
+    data: &Data,
+    write: &KeyWrite,
+    count: usize,
+) -> Result<Sent, Failure> {
+    let catalog = data.node().catalog();
+    let data_type = crate::lens(&catalog, &write.collection)?.spec.data_type;
+    if data_type.has_sums() {
+        let sent = send(data, with_idempotency_key(data, write, count)).await?;
+        // Below level 10, an earlier restore may have used the idempotency key. The write's condition prevents a repeat.
+        if !matches!(
+            sent,
+            Sent::Repeated | Sent::Refused(Rejection::IdempotencyKeyReused(_))
+        ) {
+            return Ok(sent);
+        }
+    }
+    send(data, Write::of(write.intents[..count].to_vec())).await
+}
+
 /// From level 10 on, the idempotency key depends on neither the current nor the restored value, which differ between regions.
-fn with_idempotency_key(data: &Data, write: &KeyWrite) -> Write {
+fn with_idempotency_key(data: &Data, write: &KeyWrite, count: usize) -> Write {
     let catalog = data.node().catalog();
     let place = format!("{} {:?}", write.collection, write.key);
-    let mut named = Write::of(write.intents.clone());
+    let mut named = Write::of(write.intents[..count].to_vec());
     let hash = if catalog.level < Level::RETRIES {
         let condition = write.intents.first().map(|intent| intent.precondition);
         let place = format!("{place} {condition:?}");

@@ -12,6 +12,7 @@ mod bucket;
 mod counting;
 mod differences;
 mod expiry;
+mod large_keys;
 pub(crate) mod lost;
 mod restores;
 mod routine;

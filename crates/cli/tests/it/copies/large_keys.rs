@@ -1,0 +1,112 @@
+//! Keys beyond the limits of one write can be imported and restored.
+
+use base64::Engine as _;
+use serde_json::{Value, json};
+
+use super::bucket::Bucket;
+use super::manifest;
+use crate::support::played::Store;
+
+const DROP: &str = "atoll drop c --keep-declared --yes";
+
+/// Imports `lines` into the collection `c`, and checks that a restore undoes each script in `damages`. Returns the export.
+async fn restored(spec: &str, lines: &str, damages: &[&str]) -> String {
+    let bucket = Bucket::start("file").unwrap();
+    let backup = format!("backup: {{to: '{}'}}", bucket.url("crm"));
+    let store = Store::start(&manifest(&backup, &[("c", spec)])).await;
+    let path = store.dev.directory.path().join("large.ndjson");
+    std::fs::write(&path, lines).unwrap();
+    store.atoll(&format!("import c {}", path.display()));
+    store.play("settle\n atoll backup create good").await;
+    let export = if spec.contains("Soft") {
+        "export c --deleted"
+    } else {
+        "export c"
+    };
+    let before = store.atoll(export);
+    for damage in damages {
+        store.play(&format!("{damage}\n settle")).await;
+        assert!(store.atoll(export) != before, "{damage} has no effect");
+        let report = store.atoll("restore --backup good --collection c --mode AsOf");
+        store.play("settle").await;
+        assert!(store.atoll(export) == before, "{spec}, {damage}: {report}");
+    }
+    before
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_document_with_many_fields_is_restored_under_its_rules() {
+    let spec = "type: Document, deletes: Soft, fields: [{path: /z, required: true}], writes: {at: Home, home: {by: Field, field: /r}}";
+    let many = Value::from_iter((0..10_100).map(|n| (format!("f{n}"), json!(n))));
+    let lines = [
+        json!({"key": "ap", "value": {"r": "us", "z": 1}, "deleted": true}),
+        json!({"key": "eu", "value": {"many": many, "none": null, "r": "us", "z": 1}}),
+    ];
+    let text = format!("{}\n{}", lines[0], lines[1]);
+    let replace = r#"us PUT c/keys/eu {"later": 1, "r": "us", "z": 2}"#;
+    let exported = restored(spec, &text, &[replace, DROP]).await;
+    let exported: Vec<Value> = exported
+        .lines()
+        .map(|line| serde_json::from_str(line).unwrap())
+        .collect();
+    assert!(exported == lines, "the import differs");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn many_values_below_a_long_name_are_restored() {
+    let name = "n".repeat(2000);
+    let below = |value: Value| Value::from_iter([(name.clone(), value)]);
+    let fields = below(Value::from_iter(
+        (0..200).map(|n| (format!("{n}"), json!(1))),
+    ));
+    let (elements, types) = (below(Value::from_iter(0..200)), below(json!("Set")));
+    for (spec, line) in [
+        ("type: Document", json!({"key": "k", "value": fields})),
+        (
+            "type: Map",
+            json!({"key": "k", "value": elements, "fieldTypes": types}),
+        ),
+    ] {
+        restored(spec, &line.to_string(), &["eu DELETE c/keys/k"]).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn stock_beyond_64_bits_is_restored() {
+    let line = r#"{"key":"k","value":27670116110564327421}"#;
+    let add = r#"us POST c/keys/k/ops {"increment":9223372036854775807,"oversized":true}"#;
+    let (raise, sell) = (
+        [add; 3].join("\n"),
+        r#"ap POST c/keys/k/ops {"reset":true}"#,
+    );
+    let exported = restored("type: Counter, min: 0", line, &[raise.as_str(), sell]).await;
+    assert_eq!(exported.trim(), line);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: make nightly-large-keys"]
+async fn keys_larger_than_a_log_entry_are_restored() {
+    let long = json!("x".repeat(900_000));
+    let fields = Value::from_iter((0..58).map(|n| (format!("f{n}"), long.clone())));
+    let elements = Value::from_iter((0..13_000).map(|n| format!("{n:04000}")));
+    // One client inserts 7 binary values of 7 MiB into the root `t`, and deletes nothing.
+    let mut update: Vec<u8> = vec![1, 7, 9, 0];
+    for _ in 0..7 {
+        update.extend([3, 1, 1, b't', 0x80, 0x80, 0xC0, 3]);
+        update.resize(update.len() + (7 << 20), b'x');
+    }
+    update.push(0);
+    let update = base64::engine::general_purpose::STANDARD.encode(update);
+    for (spec, line) in [
+        ("type: Document", json!({"key": "k", "value": fields})),
+        ("type: Map", json!({"key": "k", "value": fields})),
+        ("type: Set", json!({"key": "k", "value": elements})),
+        (
+            "type: Mixed",
+            json!({"key": "k", "value": {"hash": fields}}),
+        ),
+        ("type: Text", json!({"key": "k", "valueBase64": update})),
+    ] {
+        assert!(restored(spec, &line.to_string(), &[DROP]).await.len() > 48 << 20);
+    }
+}
