@@ -4,7 +4,7 @@
 .DEFAULT_GOAL := help
 .PHONY: help setup env print-bin build binary demo check test test-programs lane-waits lane-computes clients sim torture
 .PHONY: verify fix crds bench guard image release pictures e2e e2e-chart e2e-kind e2e-short mixed proxies residency telemetry-test
-.PHONY: memory-test memory-bench test-tools stress coverage docs nightly nightly-clients nightly-frameworks nightly-keycloak nightly-sim nightly-e2e
+.PHONY: memory-test memory-bench test-tools stress coverage docs nightly nightly-clients nightly-frameworks nightly-keycloak nightly-large-keys nightly-sim nightly-e2e
 
 # All targets share one build directory outside the tree, keyed by the compiler. Dev builds link conda-forge's RocksDB and jemalloc
 # if those are the versions of Cargo.lock. That needs linker flags, so such builds have their own directory. The libraries are
@@ -291,7 +291,7 @@ memory-bench: binary ## run memory-test on a release build, to measure peak memo
 	@python3 e2e/memory/run.py "$(BINARY)" $(if $(CGROUP),--cgroup "$(CGROUP)") $(MEMORY_ARGS)
 
 # One target at a time, because each needs the whole machine. A failure does not stop the others.
-NIGHTLY := mixed guard residency memory-test torture telemetry-test nightly-clients nightly-frameworks nightly-keycloak nightly-sim e2e-chart nightly-e2e
+NIGHTLY := mixed guard residency memory-test torture telemetry-test nightly-clients nightly-frameworks nightly-keycloak nightly-large-keys nightly-sim e2e-chart nightly-e2e
 nightly: ## run the slow tests: upgrades, the regression guard, torture, telemetry, long client tests, new simulation seeds, all end-to-end tests; NIGHTLY="target …" CLUSTER=kind
 	@failed=; \
 	for target in $(NIGHTLY); do $(MAKE) --no-print-directory $$target MINUTES=$(or $(MINUTES),15) || failed="$$failed $$target"; done; \
@@ -301,6 +301,9 @@ nightly: ## run the slow tests: upgrades, the regression guard, torture, telemet
 nightly-clients:
 	HISTORIES=200 REQUESTS=1500 COMMANDS=20000 REMOVALS=100 ALL_CONFLICTS=1 $(MAKE) --no-print-directory clients ONLY="changes couchdb yjs redis access console"
 	node tests/sdk/installation.mjs
+
+nightly-large-keys:
+	LARGE_TYPES=5 $(CARGO_TEST) --package atoll --package atoll-features --test it -- copies::large_keys::
 
 # Needs Go, Maven, and Java 17 or newer.
 nightly-frameworks:

@@ -80,6 +80,12 @@ def exceed_64_bits(eu: Node, _us: Node) -> None:
         eu.call("POST", key_path("wide", "a") + "/ops", {"increment": amount, "oversized": True})
 
 
+def delete_at_home(eu: Node, _us: Node) -> None:
+    key = {"collection": "homed", "key": "eu"}
+    batch = {"operations": [{**key, "put": {"region": "us"}}, {**key, "delete": True}]}
+    until("the home regions are in force", lambda: eu.call("POST", "/v1/batch", batch))
+
+
 def change_policy(eu: Node, _us: Node) -> None:
     """Changes a policy and reverts it, which leaves a record for the change feed."""
     eu.call("PUT", key_path("mirrored", "a"), 1)
@@ -209,6 +215,9 @@ FEATURES = [
     Feature(10, [{"name": "imported", "type": "Mixed"}], append_to_list),
     Feature(10, [{"name": "nullable", "type": "Document"}], merge_null),
     Feature(10, [{"name": "wide", "type": "Counter"}], exceed_64_bits),
+    Feature(
+        10, [{"name": "homed", "type": "Document", "writes": {"at": "Home", "home": {"by": "Field", "field": "/region"}}}], delete_at_home
+    ),
     Feature(10, connected=log_in),
     Feature(10, [{"name": "mirrored", "type": "Register"}], change_policy),
     Feature(10, [{"name": "disputed", "type": "Register", "conflicts": {"policy": "KeepSiblings"}}], partitioned=write_draft),

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 
 use super::bucket::Bucket;
 use super::manifest;
+use crate::support::number;
 use crate::support::played::Store;
 
 const DROP: &str = "atoll drop c --keep-declared --yes";
@@ -84,7 +85,6 @@ async fn stock_beyond_64_bits_is_restored() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "slow: make nightly-large-keys"]
 async fn keys_larger_than_a_log_entry_are_restored() {
     let long = json!("x".repeat(900_000));
     let fields = Value::from_iter((0..58).map(|n| (format!("f{n}"), long.clone())));
@@ -97,7 +97,7 @@ async fn keys_larger_than_a_log_entry_are_restored() {
     }
     update.push(0);
     let update = base64::engine::general_purpose::STANDARD.encode(update);
-    for (spec, line) in [
+    let keys = [
         ("type: Document", json!({"key": "k", "value": fields})),
         ("type: Map", json!({"key": "k", "value": fields})),
         ("type: Set", json!({"key": "k", "value": elements})),
@@ -106,7 +106,9 @@ async fn keys_larger_than_a_log_entry_are_restored() {
             json!({"key": "k", "value": {"hash": fields}}),
         ),
         ("type: Text", json!({"key": "k", "valueBase64": update})),
-    ] {
+    ];
+    // `make nightly-large-keys` runs all types.
+    for ((spec, line), _) in keys.into_iter().zip(0..number("LARGE_TYPES", 1)) {
         assert!(restored(spec, &line.to_string(), &[DROP]).await.len() > 48 << 20);
     }
 }
