@@ -1,6 +1,7 @@
 //! Checks that the first row of a table names the columns, and is neither data nor a title.
 //!
-//! `Land,50` can be a header, and `Ann,30` a record, so values beside the key prove nothing. Only evident data is rejected, and the caller reports every uncertain header.
+//! `Land,50` can be a header, and `Ann,30` a record, so values beside the key prove nothing.
+//! Only evident data is rejected, and the caller reports every uncertain header.
 
 use std::collections::HashSet;
 

@@ -117,7 +117,7 @@ fn group_len(intents: &[Intent]) -> usize {
 }
 
 fn in_parts(lens: &Lens<'_>, intents: &[Intent]) -> Vec<Intent> {
-    let mut all = Vec::new();
+    let mut all: Vec<Intent> = Vec::new();
     for intent in intents {
         let parts = PART_SLOTS
             .into_iter()
@@ -133,6 +133,13 @@ fn in_parts(lens: &Lens<'_>, intents: &[Intent]) -> Vec<Intent> {
                     ..Intent::new(intent.collection.clone(), intent.key.clone(), action)
                 }),
         );
+    }
+    if lens.spec.data_type == DataType::Map {
+        // Counters follow the delete, because only the first write is idempotent.
+        all.sort_by_key(|intent| {
+            intent.action != Action::Delete
+                && !intent.action.payload().starts_with(br#"{"increment""#)
+        });
     }
     all
 }
@@ -167,7 +174,7 @@ fn declared(lens: &Lens<'_>) -> Vec<String> {
     {
         pointers.push(path.pointer());
     }
-    let mut fields = Vec::from_iter(&rules.fields);
+    let mut fields: Vec<_> = rules.fields.iter().collect();
     fields.sort_by_key(|field| !field.is_required);
     pointers.extend(fields.iter().map(|field| field.path.pointer()));
     pointers

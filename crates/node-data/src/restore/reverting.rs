@@ -162,8 +162,7 @@ fn writes(data_type: DataType, then: &Shown) -> serde_json::Result<Vec<Action>> 
             .map(|part| ops(format!(r#"{{"add":{part}}}"#)))
             .collect(),
         DataType::Map => {
-            // Counters come first, because only the first write of a large key is idempotent.
-            let (mut actions, mut others) = (Vec::new(), Vec::new());
+            let mut actions = Vec::new();
             for (name, value) in serde_json::from_slice::<BTreeMap<String, &RawValue>>(text)? {
                 let kind = then.kinds.get(&name);
                 let name = serde_json::to_string(&name)?;
@@ -177,13 +176,12 @@ fn writes(data_type: DataType, then: &Shown) -> serde_json::Result<Vec<Action>> 
                     Some(FieldKind::Set) => ("add", parts(value.get().as_bytes())?),
                     Some(FieldKind::Register) | None => ("put", vec![value.to_string()]),
                 };
-                others.extend(
+                actions.extend(
                     parts
                         .iter()
                         .map(|part| ops(format!(r#"{{"{operation}":{{{name}:{part}}}}}"#))),
                 );
             }
-            actions.append(&mut others);
             actions
         }
         DataType::Register

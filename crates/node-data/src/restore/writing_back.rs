@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 
 use atoll_api::http::Restored;
 use atoll_core::idempotency::{Derived, IdempotencyKey, request_hash};
@@ -241,7 +241,7 @@ pub(super) async fn send(data: &Data, write: Write) -> Result<Sent, Failure> {
 }
 
 async fn send_key(data: Data, mut write: KeyWrite) -> Result<(KeyWrite, Sent), Failure> {
-    let sent = Box::pin(large_keys::send(&data, &mut write)).await?;
+    let sent = large_keys::send(&data, &mut write).boxed().await?;
     Ok((write, sent))
 }
 
