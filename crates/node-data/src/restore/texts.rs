@@ -167,19 +167,14 @@ async fn with_update(
     mut difference: Difference,
     contents: Contents,
 ) -> Result<Option<Difference>, DataError> {
-    let is_oversized =
-        contents.stored_bytes.max(contents.was.len() as u64) > yjs::TEXT_BYTES_MAX as u64;
     let update = match difference.is_erased {
         true => Some(contents.was),
         false if contents.was == contents.is => None,
         false => text.data.revert_text(contents.was, contents.is).await?,
     };
     let added_bytes = update.as_ref().map_or(0, Bytes::len);
-    if is_oversized {
-        yjs::parts::check_room(contents.stored_bytes, added_bytes)?;
-    } else {
-        yjs::check_room(contents.stored_bytes, added_bytes)?;
-    }
+    // The ordinary limit would count the replaced content, which the next compaction removes.
+    yjs::parts::check_room(contents.stored_bytes, added_bytes)?;
     if let Some(update) = update {
         difference.rest = text
             .data

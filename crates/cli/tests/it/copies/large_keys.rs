@@ -112,3 +112,29 @@ async fn keys_larger_than_a_log_entry_are_restored() {
         assert!(restored(spec, &line.to_string(), &[DROP]).await.len() > 48 << 20);
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn deleted_content_does_not_prevent_the_restore_of_a_text() {
+    let bucket = Bucket::start("file").unwrap();
+    let backup = format!("backup: {{to: '{}'}}", bucket.url("crm"));
+    let store = Store::start(&manifest(&backup, &[("c", "type: Text")])).await;
+    // One client types 9 MiB into the root `t`, and later deletes it.
+    let mut insert: Vec<u8> = vec![1, 1, 7, 0, 4, 1, 1, b't', 0x80, 0x80, 0xC0, 4];
+    insert.resize(insert.len() + (9 << 20), b'x');
+    insert.push(0);
+    for (update, command) in [
+        (insert, "backup create good"),
+        (
+            vec![0, 1, 7, 1, 0, 0x80, 0x80, 0xC0, 4],
+            "restore --backup good --collection c --mode AsOf",
+        ),
+    ] {
+        let ops = json!({"update": base64::engine::general_purpose::STANDARD.encode(update)});
+        store.ok(&format!("eu POST c/keys/k/ops {ops}")).await;
+        store
+            .play(&format!("settle\n atoll {command}\n settle"))
+            .await;
+    }
+    let text = store.ok("us GET c/keys/k?text=t").await;
+    assert_eq!(text.as_str().map(str::len), Some(9 << 20));
+}
