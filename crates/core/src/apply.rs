@@ -10,6 +10,7 @@ use crate::content::{Class, Content};
 use crate::counter::{Discount, Floor, Fraction, Position};
 use crate::deleted_fields;
 use crate::entry::{Entry, Operation, SlotWrite};
+use crate::extent::write_work;
 use crate::ids::Dot;
 use crate::level::Level;
 use crate::lifetime::{self, Life};
@@ -105,6 +106,7 @@ impl EntryWrite<'_> {
             *index += self.operation.additions();
             return Ok(0);
         }
+        state.spend(write_work(self.operation, self.operation.writes.len()));
         let mut conflicts = 0;
         if let Some(discarded) = &self.operation.merging.discarded {
             conflicts += discarded.record(state, self.entry, self.operation.slot(&Path::root()))?;
@@ -275,6 +277,7 @@ impl EntryWrite<'_> {
             if version.dot == self.entry.version_dot() {
                 continue; // replaced within its own entry: no other region ever sees it
             }
+            state.spend(version.content.value_bytes());
             let past = version.superseded(self.entry.version_dot());
             state.put_history(at, slot, &past)?;
             slot.note_history(&past);
@@ -298,6 +301,7 @@ impl EntryWrite<'_> {
     ) -> Result<(), S::Error> {
         let mut page = state.page_below(at, None)?;
         loop {
+            state.spend(write_work(self.operation, page.slots.len()));
             for (path, mut slot) in page.slots {
                 if slot.siblings.iter().any(|v| self.has_seen(v.dot)) {
                     let below = self.operation.slot(&path);

@@ -9,6 +9,7 @@
 
 use crate::content::Content;
 use crate::entry::{Entry, Operation, SlotWrite};
+use crate::extent::write_work;
 use crate::level::Level;
 use crate::path::Path;
 use crate::slot::Version;
@@ -41,20 +42,19 @@ pub fn choose<S: ReadState>(
 }
 
 /// Counts the chosen deletes. This follows all slot writes, because [`Entry::settle`] can move a delete ahead of the fields
-/// that the same entry wrote before it. Returns the number of slots that it visited.
+/// that the same entry wrote before it.
 ///
 /// # Errors
 /// When the state cannot be read.
-pub fn count<S: WriteState>(state: &mut S, entry: &Entry) -> Result<usize, S::Error> {
-    let mut visited = 0;
+pub fn count<S: WriteState>(state: &mut S, entry: &Entry) -> Result<(), S::Error> {
     for operation in &entry.operations {
         if operation.merging.counts_deletes && !state.is_void(entry, operation) {
             for path in deleted_objects(operation) {
-                visited += count_below(state, entry, operation, &path)?;
+                count_below(state, entry, operation, &path)?;
             }
         }
     }
-    Ok(visited)
+    Ok(())
 }
 
 /// The versions that the fewest deletes have seen. A mark never hides another mark, because no ledger row would record that.
@@ -74,13 +74,13 @@ fn count_below<S: WriteState>(
     entry: &Entry,
     operation: &Operation,
     object: &Path,
-) -> Result<usize, S::Error> {
+) -> Result<(), S::Error> {
     let context = operation.context.as_ref().unwrap_or(&entry.dependencies);
     let is_seen = |v: &Version| v.dot == entry.version_dot() || context.covers(v.dot);
-    let (at, mut after, mut visited) = (operation.slot(object), None::<Path>, 0);
+    let (at, mut after) = (operation.slot(object), None::<Path>);
     loop {
         let page = state.page_below(&at, after.as_ref())?;
-        visited += page.slots.len();
+        state.spend(write_work(operation, page.slots.len()));
         for (path, mut slot) in page.slots {
             if slot.siblings.iter().any(is_seen) {
                 for version in &mut slot.siblings {
@@ -94,7 +94,7 @@ fn count_below<S: WriteState>(
             }
         }
         if page.next.is_none() {
-            return Ok(visited);
+            return Ok(());
         }
         after = page.next;
     }

@@ -36,8 +36,15 @@ const FLOOR_BYTES: usize = 48;
 
 /// The work of reading a slot, beside its values. Work is counted in the bytes that take about as long to process.
 pub const READ_WORK: usize = 128;
-/// The work of writing a slot, beside its value.
+/// The work of writing a slot, beside its key and value.
 pub const WRITE_WORK: usize = 512;
+/// The work after which a command skips its remaining requests or entries.
+pub const COMMAND_WORK_MAX: usize = 16 << 20;
+
+/// The work of writing so many slots of an operation's key.
+pub(crate) fn write_work(operation: &Operation, slots: usize) -> usize {
+    slots * (WRITE_WORK + operation.key.as_bytes().len())
+}
 
 /// What the intents of one entry have come to so far.
 #[derive(Debug, Default)]
@@ -72,7 +79,6 @@ impl Extent {
     /// # Errors
     /// If the entry becomes too large.
     pub fn write(&self, operation: &Operation) -> Result<(), Rejection> {
-        self.spend(operation.writes.len() * WRITE_WORK);
         self.add(size(operation))
     }
 

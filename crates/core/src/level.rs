@@ -115,7 +115,7 @@ impl Level {
     pub const DENSE_POSITIONS: Level = Level::TENTH;
     /// A Document's root does not count as a field, and Redis commands stop as soon as their values cannot fit into an entry.
     pub const EXACT_LIMITS: Level = Level::TENTH;
-    /// A command skips its remaining requests once it has done much work, and the leader proposes them again.
+    /// A command skips its remaining requests or remote entries once it has done much work, and the leader proposes them again.
     pub const BOUNDED_COMMANDS: Level = Level::TENTH;
     /// Login sessions are signed cookies, whose keys are stored with the users.
     pub const SIGNED_COOKIES: Level = Level::TENTH;

@@ -201,6 +201,9 @@ pub type Remove<'a> = dyn Fn(usize, &mut Slot) -> Option<Vec<Superseded>> + 'a;
 
 /// Writes it.
 pub trait WriteState: ReadState {
+    /// Counts work towards [`COMMAND_WORK_MAX`](crate::extent::COMMAND_WORK_MAX). The sum must not depend on pages or bulk inserts.
+    fn spend(&self, _work: usize) {}
+
     /// Lets the store move its changes out of memory. A root slot or ledger row must be read again before it is written.
     ///
     /// # Errors

@@ -320,7 +320,7 @@ impl Excerpt {
                 index += operation.additions();
             }
         }
-        let Ok(_) = atoll_core::deleted_fields::count(self, entry);
+        let Ok(()) = atoll_core::deleted_fields::count(self, entry);
         self.vector.raise(entry.dot);
         self.vector.raise(entry.version_dot());
     }

@@ -5,7 +5,6 @@
 //! dependencies and corrected times are known only here, so the bytes of an entry are born here.
 
 use std::borrow::Borrow;
-use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -100,8 +99,6 @@ struct Work<'a> {
     entry_bytes: usize,
     /// Of the replies in `group`.
     reply_bytes: usize,
-    /// The work of the current command.
-    spent: Cell<usize>,
 }
 
 /// When a group is abandoned with [`EngineError::OverBudget`].
@@ -357,6 +354,7 @@ impl Region {
             }
             let first_arrival = work.next.arrival + 1;
             work.tx.first_arrival = Some(first_arrival);
+            work.tx.spent.set(0);
             let outcome = work.apply(command.borrow())?;
             work.tx
                 .prune(&work.next.stable, work.truncates().then_some(first_arrival))?;
@@ -433,7 +431,6 @@ impl<'a> Work<'a> {
             sweeps: tentative::Sweeps::Final,
             entry_bytes: 0,
             reply_bytes: 0,
-            spent: Cell::new(0),
         };
         work.tx.drops = Arc::clone(&region.catalog.dropped.drops);
         work.tx.bulk_deletes_min = region.bulk_deletes_min;
@@ -496,7 +493,12 @@ impl<'a> Work<'a> {
                 frames,
             } => {
                 self.tx.set_now(now.millis());
-                Outcome::Merged(self.merge(*sender, frames, Some(*now))?)
+                Outcome::Merged(self.merge_until(
+                    *sender,
+                    frames,
+                    Some(*now),
+                    Self::is_command_full,
+                )?)
             }
             Command::Configure { collections } => {
                 let before = Arc::clone(&self.catalog);

@@ -28,7 +28,7 @@ mod spill;
 mod trim;
 mod twins;
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, HashMap};
 use std::ops::{Bound, ControlFlow, Deref};
 
@@ -87,6 +87,8 @@ pub(crate) struct Transaction<'a> {
     pub(crate) bulk_deletes_min: usize,
     /// The bytes of history that a slot may hold. 0 before level 10.
     pub(crate) inline_history_max: usize,
+    /// The work of the current command. A rollback does not undo it.
+    pub(crate) spent: Cell<usize>,
     /// Set once the entry at hand has spilled.
     before_entry: Option<spill::Mark>,
     /// The leader's clock when it proposed: when new ledger rows were seen here.
@@ -142,6 +144,7 @@ impl<'a> Transaction<'a> {
             applied: None,
             bulk_deletes_min: BULK_DELETES_MIN,
             inline_history_max: 0,
+            spent: Cell::new(0),
             before_entry: None,
             now_ms,
             slots: RefCell::default(),
@@ -526,6 +529,10 @@ impl ReadState for Transaction<'_> {
 }
 
 impl WriteState for Transaction<'_> {
+    fn spend(&self, work: usize) {
+        self.spent.set(self.spent.get().saturating_add(work));
+    }
+
     fn release_memory(&mut self) -> Result<(), StoreError> {
         self.spill_if_large()
     }

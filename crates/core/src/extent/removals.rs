@@ -2,7 +2,7 @@
 //!
 //! Invariant: within an operation, a slot's removals commute and precede its other writes, so they can move forward.
 
-use super::{Extent, FLOOR_BYTES, FRAMING_BYTES, WRITE_WORK};
+use super::{Extent, FLOOR_BYTES, FRAMING_BYTES};
 use crate::rejection::Rejection;
 use crate::wire::EncodedWrites;
 use crate::{Level, Operation, SlotWrite};
@@ -63,9 +63,7 @@ impl Removals {
         extent: &Extent,
     ) -> Result<(), Rejection> {
         extent.add(self.bytes)?;
-        let counted = operation.writes.len();
         operation.writes.insert_after_first(self.encoded);
-        extent.spend((operation.writes.len() - counted) * WRITE_WORK);
         Ok(())
     }
 }

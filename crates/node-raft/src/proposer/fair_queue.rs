@@ -1,7 +1,7 @@
 //! Decides which waiting writes form the next command. Collections take turns, one write each.
 //!
 //! A collection is *expensive* after apply has ended a command early at one of its writes. Expensive collections share no command with
-//! the others, and only one of their commands is under way. Other writes therefore wait for one such command, however long the burst is.
+//! the others, and only one of their commands is under way. The wait of other writes therefore does not grow with the burst.
 
 use std::collections::{BTreeSet, VecDeque};
 

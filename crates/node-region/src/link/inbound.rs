@@ -344,7 +344,9 @@ impl Inbound {
             return self.refuse(from, why.into());
         }
         let name = self.node.board.name(from);
-        match self.inbox.on_batch(link, batch, now.elapsed) {
+        let work = self.node.host.surroundings.work;
+        let validate = || self.inbox.on_batch(link, batch, now.elapsed);
+        match work.run_sized(batch.entries.len(), validate) {
             Ok(received) => {
                 let count = received.duplicates as u64;
                 self.node

@@ -8,6 +8,7 @@
 //! What to send, what may be applied, when to ask and whom to pull from is decided by `atoll_replication`;
 //! these tasks carry it out.
 
+mod backlog;
 mod bypass;
 mod dial;
 mod greeting;

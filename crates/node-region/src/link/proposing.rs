@@ -5,14 +5,13 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use atoll_core::wire::EntryFrame;
-use atoll_core::{ReplicaId, Timestamp};
 use atoll_replication::delivery::Ready;
-use atoll_store::{Command, Outcome};
+use atoll_store::Outcome;
 
+use super::backlog::Backlog;
 use super::inbound::Inbound;
 use atoll_node_host::memory::Pool;
-use atoll_node_host::telemetry::{Application, Arrived, EntryResult};
+use atoll_node_host::telemetry::{Arrived, EntryResult};
 use atoll_node_raft::Proposal;
 use atoll_node_raft::chunks;
 
@@ -59,7 +58,14 @@ impl Inbound {
         let bytes: usize = ready.iter().map(|entry| entry.frame.size()).sum();
         let memory = self.node.host.memory.clone();
         let paced = may_have_chunks.then(|| Arc::clone(&self.node));
-        let (proposals, followed) = by_sender(ready, followed, self.node.host.clock.timestamp());
+        let mut backlog = Backlog::new();
+        for (entry, arrived) in ready.into_iter().zip(followed) {
+            backlog.push(entry.sender, entry.frame, arrived);
+        }
+        let (clock, work) = (
+            self.node.host.clock.clone(),
+            self.node.host.surroundings.work,
+        );
         let group = self.node.raft.group.clone();
         let metrics = Arc::clone(&self.node.host.metrics);
         let gate = self.node.host.replication_gate.pass();
@@ -69,28 +75,26 @@ impl Inbound {
                 node.room_for_chunks().await;
             }
             let _memory = memory.reserve(Pool::Replication, bytes).await;
-            let answers = group.propose_many(proposals).await;
-            for answer in answers.map_err(NotApplied::Failed)? {
-                match answer.ok_or(NotApplied::NotLeading)? {
-                    Outcome::Merged(merged) if merged.refused > 0 => {
-                        return Err(NotApplied::FromRemoved);
-                    }
-                    Outcome::Merged(merged) if merged.early > 0 => {
-                        let why =
-                            format!("{} entries arrived before their dependencies", merged.early);
-                        return Err(NotApplied::Failed(why));
-                    }
-                    Outcome::Merged(_)
-                    | Outcome::Unfinished
-                    | Outcome::Done
-                    | Outcome::Written(_)
-                    | Outcome::Changed(_)
-                    | Outcome::Proposed(_)
-                    | Outcome::Configured(_) => {}
+            while !backlog.is_empty() {
+                let proposals: Vec<Proposal> = work.run_sized(bytes, || {
+                    backlog
+                        .next_round(clock.timestamp())
+                        .map(Proposal::new)
+                        .collect()
+                });
+                let applications = Vec::from_iter(proposals.iter().map(Proposal::application));
+                let mut outcomes = Vec::with_capacity(proposals.len());
+                let answers = group.propose_many(proposals).await;
+                for answer in answers.map_err(NotApplied::Failed)? {
+                    let Some(Outcome::Merged(merged)) = answer else {
+                        return Err(NotApplied::NotLeading);
+                    };
+                    outcomes.push(merged);
                 }
-            }
-            for (application, arrived) in followed {
-                metrics.traces().replicated(&arrived, &application);
+                for (arrived, application) in backlog.advance(&outcomes)?.iter().zip(&applications)
+                {
+                    metrics.traces().replicated(arrived, application);
+                }
             }
             Ok(())
         }));
@@ -142,36 +146,4 @@ pub(super) async fn end_of(under_way: &mut Option<UnderWay>) -> Result<(), NotAp
         Some(future) => future.await,
         None => std::future::pending().await,
     }
-}
-
-/// One command a run of entries from one sender, in order, and those of each that are followed.
-fn by_sender(
-    ready: Vec<Ready>,
-    followed: Vec<Option<Arrived>>,
-    now: Timestamp,
-) -> (Vec<Proposal>, Vec<(Application, Vec<Arrived>)>) {
-    let mut runs: Vec<(ReplicaId, Vec<EntryFrame>, Vec<Arrived>)> = Vec::new();
-    for (entry, arrived) in ready.into_iter().zip(followed) {
-        match runs.last_mut() {
-            Some((sender, frames, followed)) if *sender == entry.sender => {
-                frames.push(entry.frame);
-                followed.extend(arrived);
-            }
-            _ => runs.push((
-                entry.sender,
-                vec![entry.frame],
-                arrived.into_iter().collect(),
-            )),
-        }
-    }
-    let proposals = runs.into_iter().map(|(sender, frames, followed)| {
-        let proposal = Proposal::new(Command::Remote {
-            now,
-            sender,
-            frames,
-        });
-        let application = proposal.application();
-        (proposal, (application, followed))
-    });
-    proposals.unzip()
 }

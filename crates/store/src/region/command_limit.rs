@@ -1,19 +1,19 @@
 //! Bounds the time and the replies of one command. A short request can cause much work, and replies cannot spill.
 //!
-//! Invariant: where a command ends depends only on the state and on its own requests. Nodes differ in memory and grouping, so work is
+//! Invariant: where a command ends depends only on the state and on its own content. Nodes differ in memory and grouping, so work is
 //! counted above the transaction's caches and pages. Another limit, or another way to count, needs a new level.
 
 use bytes::Bytes;
 
+use atoll_core::extent::COMMAND_WORK_MAX;
 use atoll_core::intent::Rejection;
+use atoll_core::state::WriteState as _;
 use atoll_core::{Level, Timestamp};
 
 use super::{Outcome, Work, Written};
 use crate::command::Request;
 use crate::error::StoreError;
 
-/// Of a command, in the unit of [`atoll_core::extent::READ_WORK`]. Each byte of a reply counts. The last request may go beyond.
-const WORK_MAX: usize = 16 << 20;
 /// Of a group. The last command may go beyond.
 pub(super) const REPLY_BYTES_MAX: usize = 16 << 20;
 
@@ -25,7 +25,6 @@ impl Work<'_> {
         requests: &[Request],
     ) -> Result<Outcome, StoreError> {
         self.tx.set_now(now.millis());
-        self.spent.set(0);
         let mut written = Vec::with_capacity(requests.len());
         for request in requests {
             let result = self.write(now, request)?;
@@ -40,7 +39,7 @@ impl Work<'_> {
 
     /// Counts work of the current command, even if its request is rejected later.
     pub(super) fn spend(&self, work: usize) {
-        self.spent.set(self.spent.get().saturating_add(work));
+        self.tx.spend(work);
     }
 
     pub(super) fn count_replies(&mut self, result: &Result<Written, Rejection>) {
@@ -51,6 +50,6 @@ impl Work<'_> {
     }
 
     pub(super) fn is_command_full(&self) -> bool {
-        self.spent.get() > WORK_MAX && self.catalog.level >= Level::BOUNDED_COMMANDS
+        self.tx.spent.get() > COMMAND_WORK_MAX && self.catalog.level >= Level::BOUNDED_COMMANDS
     }
 }

@@ -177,8 +177,7 @@ impl Work<'_> {
         // The stable vector says nothing about evicted regions, and history omits what an entry has replaced of its own.
         let stable = (!is_rewritten && !self.awaits_anybody()).then_some(&self.next.stable);
         deleted_fields::choose(&self.tx, &mut entry, stable).map_err(Failure::State)?;
-        let fields = deleted_fields::count(&mut self.tx, &entry).map_err(Failure::State)?;
-        self.spend(fields * extent::WRITE_WORK);
+        deleted_fields::count(&mut self.tx, &entry).map_err(Failure::State)?;
         extent::check_versions(&self.tx, &entry).map_err(Failure::State)??;
         match self
             .check_constraints(&watched, &mut entry, now.millis())
@@ -295,17 +294,32 @@ impl Work<'_> {
         Ok(operation)
     }
 
-    /// Nothing is taken of a sender from the entry on that removed it by force. All others may rely on it: what those
-    /// that know of the removal have of it is all that there will ever be.
+    /// [`Work::merge_until`] for entries that cannot be proposed again.
     pub(super) fn merge(
         &mut self,
         sender: ReplicaId,
         frames: &[EntryFrame],
         now: Option<Timestamp>,
     ) -> Result<Merged, StoreError> {
+        self.merge_until(sender, frames, now, |_| false)
+    }
+
+    /// Nothing is taken of a sender from the entry on that removed it by force. All others may rely on it: what those
+    /// that know of the removal have of it is all that there will ever be.
+    pub(super) fn merge_until(
+        &mut self,
+        sender: ReplicaId,
+        frames: &[EntryFrame],
+        now: Option<Timestamp>,
+        skips_rest: fn(&Self) -> bool,
+    ) -> Result<Merged, StoreError> {
         let mut merged = Merged::default();
         let mut is_removed = self.catalog.regions.is_removed(sender);
-        for frame in frames {
+        for (position, frame) in frames.iter().enumerate() {
+            if skips_rest(self) {
+                merged.skipped = frames.len() - position;
+                break;
+            }
             self.spill_entries()?;
             // Links read entries before they propose them. Another node of this region, of a newer version, may have
             // read what this one cannot: to pass it over would make them differ.
@@ -347,6 +361,7 @@ impl Work<'_> {
                 }
             }
         }
+        merged.work = self.tx.spent.get();
         Ok(merged)
     }
 

@@ -121,6 +121,10 @@ pub struct Merged {
     pub early: usize,
     /// Not taken: the sender was removed by force. What counts of it comes from those that stay.
     pub refused: usize,
+    /// The last entries, which must be proposed again because the command had done too much work.
+    pub skipped: usize,
+    /// The command's work, in the unit of [`atoll_core::extent::COMMAND_WORK_MAX`].
+    pub work: usize,
 }
 
 /// What one group of commands brought about.

@@ -7,7 +7,8 @@ use std::mem::take;
 use std::ops::Bound;
 
 use atoll_core::apply::EntryWrite;
-use atoll_core::state::SlotName;
+use atoll_core::extent::READ_WORK;
+use atoll_core::state::{SlotName, WriteState as _};
 use atoll_core::types::mixed::{Kind, index as shapes};
 use atoll_core::{Dot, Entry, Path, SlotWrite};
 
@@ -123,6 +124,7 @@ impl Transaction<'_> {
             ..Deletes::default()
         };
         self.with_pages_below(at, |tx, page| {
+            tx.spend(page.len() * (READ_WORK + at.key.as_bytes().len()));
             for (path, slot) in page {
                 if write.empties(&path, &slot) {
                     deletes.add(path);

@@ -177,13 +177,13 @@ impl Seat {
         region.apply(commands, Bytes::new()).unwrap_err()
     }
 
-    /// Takes frames that another region sent.
+    /// Takes frames that another region sent. The result only counts entries.
     pub(crate) fn receive(&mut self, sender: usize, frames: Vec<Bytes>) -> Merged {
         let outcome = self.apply(&[remote(sender, frames)]).outcomes.remove(0);
         let Outcome::Merged(merged) = outcome else {
             panic!("{outcome:?}");
         };
-        merged
+        Merged { work: 0, ..merged }
     }
 }
 

@@ -548,3 +548,24 @@ fn a_delete_finds_all_fields_among_many_deleted_ones() {
         assert_eq!(written.output.replies()[0], ":0\r\n");
     }
 }
+
+#[test]
+fn a_backlog_of_short_entries_on_large_keys_ends_a_command_alike_with_any_memory() {
+    for (level, expected) in [(Level::NINTH, 0_usize), (Level::BOUNDED_COMMANDS, 2)] {
+        let mut regions = two_regions(level);
+        for key in ["a", "b", "c"] {
+            regions.write(0, 1, &redis(&format!("setrange {key} 6000000 x")));
+        }
+        regions.settle();
+        for line in ["del a", "del b", "del c", "incr small", "incr small"] {
+            regions.write(0, 2, &redis(line));
+        }
+        let frames = Vec::from_iter(regions.lacking(0, 1).into_iter().map(|one| one.frame));
+        assert_eq!(regions.send(0, 1, frames.clone()).skipped, expected);
+        assert_eq!(regions.lacking(0, 1).len(), expected);
+        check_replay(&regions, Kind::Memory, 64 << 10);
+
+        assert_eq!(regions.send(0, 1, frames).applied, expected);
+        assert!(regions.lacking(0, 1).is_empty());
+    }
+}

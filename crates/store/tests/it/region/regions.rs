@@ -132,9 +132,16 @@ impl Regions {
     /// Delivers what is lacking, at most so much.
     pub(crate) fn deliver(&mut self, from: usize, to: usize, most: usize) {
         let frames = self.lacking(from, to).into_iter().map(|a| a.frame);
-        let frames: Vec<Bytes> = frames.take(most).collect();
-        let merged = self.send(from, to, frames.clone());
-        assert_eq!(merged.applied, frames.len(), "{merged:?}");
+        let mut frames: Vec<Bytes> = frames.take(most).collect();
+        loop {
+            let merged = self.send(from, to, frames.clone());
+            assert_eq!(merged.applied + merged.skipped, frames.len(), "{merged:?}");
+            if merged.skipped == 0 {
+                return;
+            }
+            assert!(merged.applied > 0);
+            frames.drain(..merged.applied);
+        }
     }
 
     /// Everybody gets everything.
