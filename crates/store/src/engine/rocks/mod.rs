@@ -7,6 +7,7 @@
 mod checkpoint;
 mod figures;
 mod gaps;
+mod ingest;
 mod open;
 mod options;
 mod stage;

@@ -9,7 +9,7 @@ use rocksdb::{
 use super::super::Family;
 
 const DELETED_RUN: usize = 4096;
-const FILE_BYTES: u64 = 32 << 20;
+pub(super) const FILE_BYTES: u64 = 32 << 20;
 const LONG_VALUE_BYTES: u64 = 256 << 10;
 
 /// How an engine uses the machine.
@@ -164,6 +164,15 @@ pub(super) fn uncached() -> ReadOptions {
     options
 }
 
+/// For table files of slots that are written while all other writes wait. Compaction gives them the usual layout.
+pub(super) fn ingested(settings: &Settings) -> Options {
+    let quick = Settings {
+        is_short_lived: true,
+        ..settings.clone()
+    };
+    of_family(&quick, Family::State)
+}
+
 fn of_family(settings: &Settings, family: Family) -> Options {
     let mut options = Options::default();
     options.set_block_based_table_factory(&table(settings, family));
@@ -207,7 +216,8 @@ fn of_family(settings: &Settings, family: Family) -> Options {
                 0.0,
             );
             if settings.is_short_lived {
-                options.set_level_zero_file_num_compaction_trigger(8);
+                options.set_level_zero_file_num_compaction_trigger(16);
+                options.set_level_zero_slowdown_writes_trigger(32);
             } else if family != Family::History {
                 // Most of history is deleted within the hour.
                 options.set_bottommost_compression_type(DBCompressionType::Zstd);
@@ -280,6 +290,8 @@ fn table(settings: &Settings, family: Family) -> BlockBasedOptions {
     if family == Family::State {
         // A lookup that misses the cache reads and unpacks a whole block.
         table.set_block_size(4 << 10);
+    }
+    if family == Family::State && !settings.is_short_lived {
         // A lookup finds its place in a block by hash and passes over three records at most, each a cache miss.
         table.set_data_block_index_type(DataBlockIndexType::BinaryAndHash);
         table.set_block_restart_interval(4);

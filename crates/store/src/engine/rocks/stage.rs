@@ -1,7 +1,7 @@
 //! Commits a stage atomically, although it is copied into the database in parts.
 //!
 //! - Readers use a checkpoint of the previous state until the last part is written.
-//! - The stage is a redo log. It is durable and marked before the first part, and the mark is removed after the last part is flushed.
+//! - The stage is a redo log. It is durable and marked before the first part, and the mark is removed after the last part is durable.
 //!   Opening a directory copies a marked stage again.
 //! - While a stage is marked, the directory has a format that versions without this recovery reject.
 //! - A stage grows only while the disk also has room for its copy. A full disk therefore fails a group before anything has changed.
@@ -15,7 +15,8 @@ use std::sync::{Arc, PoisonError};
 use atoll_core::Level;
 use bytes::Bytes;
 
-use super::{Memory, RocksEngine, Settings, checkpoint, room, used};
+use super::ingest::Tables;
+use super::{Memory, RocksEngine, Settings, checkpoint, options, room, used};
 use crate::engine::stage::Records;
 use crate::engine::{
     Batch, Direction, Engine, EngineError, Family, KeyRange, OpenError, Read, Stage, Visit,
@@ -184,8 +185,16 @@ fn begin(
 }
 
 fn complete(engine: &RocksEngine, stage: &Stage, directory: &Path) -> Result<(), EngineError> {
-    stage.replay(&mut |part| engine.commit_owned(part))?;
+    let table_options = options::ingested(&engine.settings);
+    // Opening a stage removes its checkpoints, and thus the files of an interrupted copy.
+    let mut tables = Tables::new(engine, &table_options, checkpoint::new_place(directory))?;
+    stage.replay(&mut |part| {
+        let rest = tables.take_slots(&part)?;
+        drop(part);
+        engine.commit_owned(rest)
+    })?;
     engine.flush()?;
+    tables.ingest()?;
     fs::remove_file(directory.join(MARK))
         .and_then(|()| sync(directory))
         .map_err(|error| EngineError::io("write to", directory, &error))
@@ -360,6 +369,26 @@ mod tests {
             format::examine(directory.path()),
             Ok(format::Standing::Known(9))
         );
+    }
+
+    #[test]
+    fn a_stage_whose_slots_were_ingested_can_be_copied_again() {
+        let directory = tempfile::tempdir().unwrap();
+        let (engine, stage) = prepared(directory.path());
+        let Records::Disk(disk) = &stage.records else {
+            panic!("the stage is in memory");
+        };
+        engine.with_snapshot(&mut |before| {
+            begin(&engine, disk, &stage.deleted).unwrap();
+            complete(&engine, &stage, &disk.directory.0).unwrap();
+            assert_eq!(keys(before), b"abcd");
+        });
+        File::create(disk.directory.0.join(MARK)).unwrap();
+
+        drop((engine, stage));
+        let engine = RocksEngine::open(directory.path(), &Settings::default()).unwrap();
+        assert_eq!(keys(&engine), b"bde");
+        assert_eq!(engine.get(Family::State, b"b").unwrap().unwrap(), "new");
     }
 
     #[test]
