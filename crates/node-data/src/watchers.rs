@@ -92,13 +92,17 @@ impl Data {
     /// Answers whether the task goes on. Where it cannot tell, all sleepers are woken and look for themselves.
     fn look_at(&self, next: u64) -> bool {
         let arrivals = self.node().raft().published.tail(next, CHUNK_BYTES);
+        let frames = || arrivals.iter().flatten().map(|arrival| &arrival.frame);
+        let bytes: usize = frames().map(bytes::Bytes::len).sum();
+        let entries = self.work().run_sized(bytes, || {
+            Vec::from_iter(frames().map(|frame| wire::decode_entry(frame).ok()))
+        });
         let mut guard = self.watching();
         let Some(watching) = guard.as_mut() else {
             return false;
         };
         let mut goes_on = arrivals.as_ref().is_some_and(|all| !all.is_empty());
-        for arrival in arrivals.iter().flatten() {
-            let entry = wire::decode_entry(&arrival.frame).ok();
+        for (arrival, entry) in arrivals.iter().flatten().zip(entries) {
             let Some(entry) = entry.filter(|entry| entry.drops.is_none()) else {
                 goes_on = false;
                 break;

@@ -147,10 +147,16 @@ async fn converse(
                 let Some(message) = next.map_err(|e| e.to_string())? else {
                     break;
                 };
-                let frame = node
-                    .peers
-                    .last_batch
-                    .encode(&node.host.memory, &mut encoder, &message);
+                let bytes = if let Downstream::Batch(batch) = &message {
+                    batch.entries.len()
+                } else {
+                    0
+                };
+                let frame = node.host.surroundings.work.run_sized(bytes, || {
+                    node.peers
+                        .last_batch
+                        .encode(&node.host.memory, &mut encoder, &message)
+                });
                 if let Downstream::Batch(batch) = &message {
                     sender.push_batch(frame, now.elapsed);
                     shipped.tell(node, &source, batch, began);

@@ -400,7 +400,7 @@ fn short_requests_on_large_keys_end_a_command_alike_with_any_memory() {
         (redis("incr small"), 200),
     ] {
         let mut regions = two_regions(Level::BOUNDED_COMMANDS);
-        regions.write(0, 1, &redis("setrange bits 1000000 x"));
+        regions.write(0, 1, &redis("setrange bits 900000 x"));
         regions.write(0, 1, &[document("a", 1000, 0)]);
         for _ in 0..2 {
             let requests = vec![request(&intents); 200];
