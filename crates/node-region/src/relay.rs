@@ -10,6 +10,7 @@ mod search;
 mod state;
 
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -38,6 +39,8 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(6);
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(20);
 /// A read without a response starts a search for a better route after this time.
 const SLOW_READ: Duration = Duration::from_secs(1);
+/// The same for a write, which waits at most half of its own timeout.
+const SLOW_WRITE: Duration = Duration::from_millis(500);
 const READ_ATTEMPTS: usize = 3;
 
 /// The relay regions on the way to a target, in order. Empty for a direct connection.
@@ -100,8 +103,17 @@ impl Relay {
     ) -> Result<Bytes, Failure> {
         let route = timeout(route_within.max(CONNECT_TIMEOUT), self.route(target)).await;
         let route = route.ok().flatten().ok_or(Failure::NotDelivered)?;
-        self.send(target, &route, Payload::Write(write), within)
-            .await
+        let (sent_at, slow_after) = (Instant::now(), SLOW_WRITE.min(route_within / 2));
+        let mut sent = pin!(self.send(target, &route, Payload::Write(write), within));
+        if let Ok(response) = progress::timeout(slow_after, sent.as_mut()).await {
+            return response;
+        }
+        // If the caller gives up, its retry must not spend its time on a probe. On a slow route, it would time out too.
+        let is_silent = self.remote(target).state.borrow().is_silent_since(sent_at);
+        if is_silent {
+            self.start_search(target);
+        }
+        sent.await
     }
 
     /// The encoded version vector of all writes that `target` has acknowledged.

@@ -62,6 +62,11 @@ impl RouteState {
         self.responded_at = Some(now);
     }
 
+    /// Whether neither a request nor a probe has had a response after `sent_at`.
+    pub(super) fn is_silent_since(&self, sent_at: Instant) -> bool {
+        self.responded_at <= Some(sent_at)
+    }
+
     pub(super) fn failed(&mut self, route: &Route) {
         if *route == self.route {
             self.health = Health::Failed;
@@ -70,7 +75,7 @@ impl RouteState {
 
     /// An impatient caller says nothing about a route that has carried other responses in the meantime.
     pub(super) fn abandoned(&mut self, route: &Route, sent_at: Instant) {
-        if self.responded_at <= Some(sent_at) {
+        if self.is_silent_since(sent_at) {
             self.failed(route);
         }
     }
@@ -105,6 +110,7 @@ impl RouteState {
         if let Some(route) = found.filter(|_| number > self.ended || self.health == Health::Failed)
         {
             (self.route, self.health) = (route, Health::Probed(now));
+            self.responded(now);
         }
         self.ended = self.ended.max(number);
     }
@@ -151,6 +157,18 @@ mod tests {
         assert!(state.is_usable(Link::Down, now));
         state.abandoned(&relayed(), now + OVERLAP_AFTER);
         assert!(!state.is_usable(Link::Down, now));
+    }
+
+    #[test]
+    fn only_a_probe_that_ends_after_a_request_was_sent_keeps_its_route_usable() {
+        let (mut state, sent_at) = found(Route::new());
+        let later = sent_at + OVERLAP_AFTER;
+        let number = state.start_search(later).unwrap();
+        state.end_search(number, Some(Route::new()), later);
+        state.abandoned(&Route::new(), sent_at);
+        assert!(state.is_usable(Link::Up, later));
+        state.abandoned(&Route::new(), later);
+        assert!(!state.is_usable(Link::Up, later));
     }
 
     #[test]
