@@ -100,10 +100,12 @@ struct Evidence {
     probe_ended: Option<Duration>,
     /// When a request was last delayed, if that was recently.
     delayed_at: Option<Duration>,
+    /// When a request last timed out, if that was recently.
+    failed_at: Option<Duration>,
     /// Since when requests have been delayed, and none was served.
     unserved_since: Option<Duration>,
-    /// The first of the probes that the leader has missed in a row, and when a quorum had acknowledged it.
-    late: Option<(Duration, Dot)>,
+    /// The first of the probes that the leader has missed in a row.
+    late: Option<Miss>,
     /// The first and last sign of undecided work after `decided`.
     blocked: Option<(Duration, Duration)>,
     decided: Option<Dot>,
@@ -112,6 +114,14 @@ struct Evidence {
     vacancy_probes: u32,
     /// Since when the leader's configuration has lacked a collection.
     unconfigured_since: Option<Duration>,
+}
+
+/// A probe whose deadline the leader has missed.
+#[derive(Debug, Clone, Copy)]
+struct Miss {
+    dot: Dot,
+    quorum_at: Duration,
+    leader_entry: Option<Dot>,
 }
 
 impl Detector {
@@ -147,8 +157,10 @@ impl Detector {
         self.collect(seen, term.leader);
         let margin = self.slow_after()..=self.failover_after * 2;
         let has_stopped = self.has_stopped(seen, term.leader);
+        let has_timeouts = self.evidence.failed_at.is_some();
         if let Some(probe) = &mut self.evidence.probe {
-            if let Some(result) = probe.poll(seen, term.leader, &margin, has_stopped) {
+            if let Some(result) = probe.poll(seen, term.leader, &margin, has_stopped, has_timeouts)
+            {
                 self.record(seen.now, term.leader, &result);
                 if let Some(successor) = self.judge(seen, term.leader, &result) {
                     return Action::Continue(Failover::To(successor));
@@ -214,6 +226,10 @@ impl Detector {
             true => Some(now),
             false => evidence.delayed_at.filter(|at| now < *at + memory),
         };
+        evidence.failed_at = match failed {
+            true => Some(now),
+            false => evidence.failed_at.filter(|at| now < *at + memory),
+        };
         let is_delayed = evidence.delayed_at.is_some();
         if served || !is_delayed {
             evidence.unserved_since = None;
@@ -264,18 +280,31 @@ impl Detector {
 
     /// Since when a quorum has had a missed probe that the leader still lacks.
     fn unresponsive_since(&self, seen: &Observation<'_>, leader: ReplicaId) -> Option<Duration> {
-        let (since, first) = self.evidence.late?;
-        (!seen.has(leader, first)).then_some(since)
+        let first = self.evidence.late?;
+        (!seen.has(leader, first.dot)).then_some(first.quorum_at)
     }
 
-    /// The backoff protects a slow leader, but not one that has stopped.
+    /// Since when a quorum has lacked what the leader had written before a missed probe.
+    fn undelivered_since(&self, seen: &Observation<'_>) -> Option<Duration> {
+        let first = self.evidence.late?;
+        (!seen.quorum_has(first.leader_entry?)).then_some(first.quorum_at)
+    }
+
+    /// Whether the leader has long failed to receive or to deliver entries. Only the latter gets the full backoff, because a
+    /// large proposal may be as slow under any leader.
     fn has_stopped(&self, seen: &Observation<'_>, leader: ReplicaId) -> bool {
-        let limit = (self.failover_after * self.backoff()).min(self.failover_after * 3 / 2);
+        let patience = self.failover_after * self.backoff();
+        let limit = patience.min(self.failover_after * 3 / 2);
         seen.has_lasted(self.unresponsive_since(seen, leader), limit)
+            || seen.has_lasted(self.undelivered_since(seen), patience)
     }
 
     fn record(&mut self, now: Duration, leader: ReplicaId, result: &ProbeResult) {
-        let first_miss = (result.quorum_at, result.dot);
+        let first_miss = Miss {
+            dot: result.dot,
+            quorum_at: result.quorum_at,
+            leader_entry: result.leader_entry,
+        };
         let evidence = &mut self.evidence;
         (evidence.probe, evidence.probe_ended) = (None, Some(now));
         evidence.vacancy_probes = evidence.vacancy_probes.saturating_add(1);
@@ -306,8 +335,9 @@ impl Detector {
                 || (has_missed && !seen.is_heard(leader))
                 || seen.has_lasted(evidence.vacant_since, self.failover_after));
         // One missed probe is never enough, however long it took.
-        let is_late = evidence.late.is_some_and(|(since, first)| {
-            first != result.dot && (seen.now >= since + patience || self.has_stopped(seen, leader))
+        let is_late = evidence.late.is_some_and(|first| {
+            first.dot != result.dot
+                && (seen.now >= first.quorum_at + patience || self.has_stopped(seen, leader))
         });
         // An election and a round take about four round trips.
         let limit = patience.max(result.quorum_after * 8);
@@ -396,6 +426,11 @@ impl Observation<'_> {
         self.knowledge
             .durable(region)
             .is_some_and(|vector| vector.covers(dot))
+    }
+
+    fn quorum_has(&self, dot: Dot) -> bool {
+        self.agreement
+            .is_quorum(self.members, |voter| self.has(voter, dot))
     }
 
     fn is_quorum(&self, regions: &BTreeSet<ReplicaId>) -> bool {

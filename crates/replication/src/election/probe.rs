@@ -27,6 +27,8 @@ pub(super) struct ProbeResult {
     pub(super) dot: Dot,
     pub(super) quorum_after: Duration,
     pub(super) quorum_at: Duration,
+    /// The leader's last entry when it acknowledged the probe, if it did.
+    pub(super) leader_entry: Option<Dot>,
     /// The regions that met the deadline. They include a quorum.
     pub(super) responsive: BTreeSet<ReplicaId>,
 }
@@ -48,6 +50,7 @@ impl Probe {
     }
 
     /// After a quorum has acknowledged, the others get twice as long again, within the bounds of `margin`.
+    /// The lower bound is halved if this region `has_timeouts`.
     /// If earlier probes show that the leader `has_stopped`, the quorum alone ends the probe.
     pub(super) fn poll(
         &mut self,
@@ -55,6 +58,7 @@ impl Probe {
         leader: ReplicaId,
         margin: &RangeInclusive<Duration>,
         has_stopped: bool,
+        has_timeouts: bool,
     ) -> Option<ProbeResult> {
         // If this process was paused, acknowledgements may still be in its sockets.
         if seen.now > self.polled + *margin.start() {
@@ -84,17 +88,23 @@ impl Probe {
         if !seen.has(leader, self.dot) {
             grace = grace.min((*margin.end() / 2).max(SHORTENED_GRACE_MIN));
         }
+        // A request takes two round trips to the leader, so half of the margin can be enough to make it time out.
+        let grace_min = match has_timeouts {
+            true => *margin.start() / 2,
+            false => *margin.start(),
+        };
         let has_ended = match is_complete {
             true => {
                 responsive.contains(&leader) || elapsed >= quorum_after + grace.min(*margin.start())
             }
-            false => elapsed >= quorum_after + grace.max(*margin.start()),
+            false => elapsed >= quorum_after + grace.max(grace_min),
         };
         let is_cut_short = has_stopped && seen.now >= self.settles_at;
         (has_ended || is_cut_short).then_some(ProbeResult {
             dot: self.dot,
             quorum_after,
             quorum_at: self.began + quorum_after,
+            leader_entry: self.leader_entry,
             responsive,
         })
     }
@@ -112,7 +122,6 @@ impl Probe {
         let entry = *self
             .leader_entry
             .get_or_insert(Dot::new(leader, vector.get(leader)));
-        seen.agreement
-            .is_quorum(seen.members, |voter| seen.has(voter, entry))
+        seen.quorum_has(entry)
     }
 }

@@ -405,3 +405,32 @@ fn one_long_stall_of_an_overloaded_leader_causes_no_election() {
     store.run(10);
     assert_eq!(store.regions[1].agreement.term().unwrap().number, 1);
 }
+
+#[test]
+fn a_moderately_slow_leader_is_replaced_only_if_requests_time_out() {
+    let mut store = Store::new(0);
+    store.delays = [[TICK; 3]; 3];
+    store.delays[1][0] = Duration::from_millis(800);
+    store.delay_requests(&[1]);
+    store.run(4);
+    assert_eq!(store.decided(1), (1, 0));
+    // Clients with longer timeouts are still served.
+    store.regions[1].requests.served = true;
+    store.regions[1].requests.failed = true;
+    for periods in [2, 10] {
+        store.run(periods);
+        assert_eq!(store.decided(1), (2, 2));
+    }
+}
+
+#[test]
+fn a_slow_quorum_gives_no_more_time_to_a_leader_that_delivers_nothing() {
+    let mut store = Store::new(0);
+    store.delays = [[NEVER; 3], [TICK; 3], [TICK; 3]];
+    store.delay_requests(&[0, 1]);
+    store.run_for(Duration::from_millis(3_500));
+    assert_eq!(store.regions[1].agreement.term().unwrap().number, 1);
+    store.delays[1][2] = Duration::from_secs(2);
+    store.run_for(Duration::from_secs(4));
+    assert_eq!(store.regions[1].agreement.term().unwrap().number, 2);
+}
