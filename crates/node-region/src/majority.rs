@@ -186,6 +186,7 @@ impl Driver {
 
     async fn probe(&mut self, inner: &Consensus, vote: Upkeep) -> Result<Next, WriteError> {
         let (began, me) = (inner.host.clock.elapsed(), inner.raft.replica());
+        tracing::debug!("probing the leader of cross-region consensus");
         let next = inner.say(vote).await?;
         if let (Next::AtOnce, Some(detector)) = (&next, &mut self.detector) {
             detector.probe_committed(Dot::new(me, inner.raft.vector().get(me)), began);
@@ -327,6 +328,12 @@ impl Consensus {
             self.raft.identity.region,
             self.missing_voters(&catalog).join(" and ")
         )))
+    }
+
+    /// The leader, while this region's clients wait for its entries.
+    pub(crate) fn leader_in_use(&self) -> Option<ReplicaId> {
+        let term = self.raft.catalog().agreement.term()?;
+        self.monitor.is_in_use().then_some(term.leader)
     }
 
     /// Whether this region may rely on what its log says of its own votes and rights. It may run on an old copy, and at the

@@ -158,6 +158,12 @@ impl Hedging {
             .is_some_and(|path| path.meter.is_busy(now))
     }
 
+    pub(crate) fn is_full(&self, link: LinkId, now: Duration) -> bool {
+        self.paths
+            .get(&link)
+            .is_some_and(|path| path.meter.is_full(now))
+    }
+
     /// Whether an origin's entries have recently been awaited from a busy link.
     pub(crate) fn awaits(&self, origin: ReplicaId) -> bool {
         self.waits.contains_key(&origin)

@@ -51,6 +51,7 @@ pub struct Inbox {
     hedging: Hedging,
     backlogs: Backlogs,
     arrivals: u64,
+    urgent_origin: Option<ReplicaId>,
 }
 
 impl Inbox {
@@ -72,6 +73,7 @@ impl Inbox {
             hedging: Hedging::default(),
             backlogs: Backlogs::default(),
             arrivals: 0,
+            urgent_origin: None,
         }
     }
 
@@ -140,6 +142,12 @@ impl Inbox {
     /// Sets the store's bandwidth limit for each link, in bytes per second.
     pub fn set_rate_limit(&mut self, rate_limit: Option<u64>) {
         self.hedging.rate_limit = rate_limit;
+    }
+
+    /// Names an origin whose entries clients wait for. While its link is full, they are fetched from a faster link, even if no
+    /// other entry depends on them.
+    pub fn set_urgent_origin(&mut self, origin: Option<ReplicaId>) {
+        self.urgent_origin = origin;
     }
 
     /// The bytes of padding to request from each link. Call this right after [`Inbox::say`], which starts the timing.
@@ -483,6 +491,11 @@ impl Inbox {
             self.room.gaps(&self.scheduled, before),
             self.limits.ask_interval,
         );
+        if let Some(urgent) = self.urgent_gap(now)
+            && gaps.iter().all(|gap| gap.origin != urgent.origin)
+        {
+            gaps.push(urgent);
+        }
         // The origins that are arriving anyway, each with the only link that may be asked.
         let mut helpers: BTreeMap<ReplicaId, Option<LinkId>> = BTreeMap::new();
         for gap in &mut gaps {
@@ -515,6 +528,25 @@ impl Inbox {
                     .chain(having.filter(|&l| Some(l) != brought))
                     .collect()
             })
+    }
+
+    /// The entries of the urgent origin that are behind a full link, and that another link has announced.
+    fn urgent_gap(&self, now: Duration) -> Option<Gap> {
+        let (origin, routes) = (self.urgent_origin?, &self.routes);
+        let next = Dot::new(origin, self.scheduled.get(origin) + 1);
+        let link = routes
+            .having(next)
+            .filter(|link| routes.carriers(next).all(|carrier| carrier != *link))
+            .max_by_key(|link| routes.last_announced(*link, origin))?;
+        let gap = Gap {
+            origin,
+            from: next.seq,
+            to: routes.last_announced(link, origin),
+            link,
+            since: now,
+        };
+        let carrier = self.busy_carrier(&gap, now)?;
+        (self.hedging.is_full(carrier, now) && !self.room.contains(next)).then_some(gap)
     }
 
     /// A busy link that will deliver the missing entries. The link that revealed the gap has already passed them.

@@ -465,6 +465,7 @@ impl Inbound {
         let now = self.now();
         for (link, message) in self.inbox.say(now) {
             if let Some(from) = self.source_of(link) {
+                tracing::debug!(%from, request = ?message, "requesting a change of delivery");
                 self.say(&from, &message);
             }
         }

@@ -53,6 +53,8 @@ impl Inbound {
         self.turn_away_removed();
         self.inbox
             .set_rate_limit(self.node.host.traffic.limit.get());
+        self.inbox
+            .set_urgent_origin(self.node.consensus().leader_in_use());
         let due = self.links_to_probe();
         self.acknowledge(&due);
         let links: Vec<RegionName> = self.links.keys().cloned().collect();

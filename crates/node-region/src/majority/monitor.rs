@@ -10,6 +10,8 @@ use atoll_replication::election::{Health, RequestEvents};
 
 /// A request that gives up sooner may have had too short a timeout.
 const FAILURE_AFTER: Duration = Duration::from_millis(900);
+/// For this long after a request, the next one is expected.
+const IN_USE_FOR: Duration = Duration::from_secs(10);
 
 /// The progress of the requests that need consensus.
 #[derive(Default)]
@@ -20,6 +22,7 @@ struct State {
     /// When each waiting request began, oldest first.
     waiting: BTreeMap<u64, Instant>,
     last: u64,
+    last_began: Option<Instant>,
     events: RequestEvents,
     health: Health,
 }
@@ -37,6 +40,7 @@ impl Monitor {
     pub fn track(&self) -> Tracked<'_> {
         let (mut state, began) = (self.state(), Instant::now());
         state.last += 1;
+        state.last_began = Some(began);
         let number = state.last;
         state.waiting.insert(number, began);
         Tracked {
@@ -50,6 +54,12 @@ impl Monitor {
     /// The leader has responded that it cannot commit.
     pub fn leader_rejected(&self) {
         self.state().events.rejected = true;
+    }
+
+    /// Whether a request is waiting, or has begun recently.
+    pub(super) fn is_in_use(&self) -> bool {
+        let state = self.state();
+        !state.waiting.is_empty() || state.last_began.is_some_and(|at| at.elapsed() < IN_USE_FOR)
     }
 
     pub(super) fn take_events(&self, slow_after: Duration) -> RequestEvents {
@@ -102,6 +112,18 @@ impl Drop for Tracked<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn consensus_is_in_use_during_and_shortly_after_a_request() {
+        let monitor = Monitor::default();
+        monitor.track().served();
+        assert!(monitor.is_in_use());
+        let request = monitor.track();
+        tokio::time::advance(IN_USE_FOR).await;
+        assert!(monitor.is_in_use());
+        request.served();
+        assert!(!monitor.is_in_use());
+    }
 
     #[test]
     fn an_ignored_request_leaves_no_event() {

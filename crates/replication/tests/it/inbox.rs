@@ -501,13 +501,13 @@ fn announce_backlog(inbox: &mut Inbox, link: LinkId, origin: ReplicaId) {
     inbox.on_heartbeat(link, &heartbeat);
 }
 
-/// `FROM_A` delivers a part of one large batch at 100 kB/s for 2 s. A speed test of `FROM_B` takes `test_ms` beyond a round trip.
+/// `FROM_A` delivers a part of one large batch at 100 kB/s for 3 s. A speed test of `FROM_B` takes `test_ms` beyond a round trip.
 /// Returns the first thing that the inbox says to `FROM_B`.
 fn beside_a_backlog(inbox: &mut Inbox, test_ms: u64) -> Option<Upstream> {
     inbox.allow_speed_tests(FROM_B);
     inbox.on_round_trip(FROM_B, ms(100), ms(0));
     let mut test_ends = None;
-    for at in (0..2000).step_by(10) {
+    for at in (0..3000).step_by(10) {
         inbox.on_bytes(FROM_A, 1000, true, ms(at));
         if test_ends == Some(at) {
             inbox.on_speed_test_end(FROM_B, ms(at));
@@ -545,6 +545,30 @@ fn a_large_dependency_is_requested_only_from_a_faster_link() {
     for (seq, at, to) in [(1, 700, 2), (2, 800, 4)] {
         give(&mut separate, FROM_B, &[entry(A, seq, &[])], at);
         assert_eq!(wants(&mut separate, at), [(FROM_B, seq + 1, to)]);
+    }
+}
+
+#[test]
+fn without_a_dependency_only_an_urgent_origin_is_requested_from_a_faster_link() {
+    for (urgent, test_ms, is_requested) in [
+        (Some(A), 10, true),
+        (Some(A), 120, false),
+        (None, 10, false),
+    ] {
+        let mut inbox = Inbox::new(VersionVector::new(), InboxLimits::default());
+        inbox.open(FROM_A, A, Carries::OwnEntries, &[]);
+        inbox.open(FROM_B, B, Carries::OwnEntries, &[]);
+        announce_backlog(&mut inbox, FROM_B, A);
+        inbox.set_urgent_origin(urgent);
+        let first = Upstream::Want(Want {
+            origin: A,
+            from: 1,
+            to: 1,
+        });
+        assert_eq!(
+            beside_a_backlog(&mut inbox, test_ms),
+            is_requested.then_some(first)
+        );
     }
 }
 

@@ -50,6 +50,7 @@ async fn overload(world: &World) {
         (OUTGOING, [10_000, 16]),
         (INCOMING, [32, 32]),
     ]);
+    world.log(&format!("FAULT {routes:?} at {rates:?} kB/s"));
     for (route, bytes_per_ms) in routes.into_iter().zip(rates) {
         world
             .store
