@@ -91,6 +91,7 @@ pub(super) async fn compare(http: V1, request: Request) -> Answer {
         && all.differences.len() < KEPT_MAX
         && node.host().clock.elapsed() < until
     {
+        let _turn = http.0.comparing.acquire().await;
         let mut judged = Box::pin(node.comparing().judge(range.clone()))
             .await
             .map_err(|why| Refused::new(Reason::WrongState, why))?;

@@ -87,6 +87,8 @@ struct Shared {
     last_read: session::LastRead,
     /// One permit. A declaration copies rules from the catalog, which another declaration must not change in the meantime.
     declaring: Semaphore,
+    /// One permit. A comparison holds a chunk from every node, and a chunk can contain a value of the largest size.
+    comparing: Semaphore,
     documents: CouchDocuments,
     partitions: partitions::Isolated,
 }
@@ -100,6 +102,7 @@ impl V1 {
                 node,
                 last_read,
                 declaring,
+                comparing: Semaphore::new(1),
                 documents,
                 partitions: partitions::Isolated::default(),
             }),
