@@ -15,6 +15,7 @@ use atoll_node_host::memory::MemoryBudget;
 use atoll_node_host::subscribers::Subscription;
 use atoll_node_host::surroundings::Work;
 use atoll_node_host::telemetry::Metrics;
+use atoll_node_host::time_slices::TimeSlices;
 use atoll_node_region::ephemeral::{Feed, Message};
 
 /// How a region is doing, in brief.
@@ -51,6 +52,10 @@ impl Data {
 
     pub fn memory(&self) -> &MemoryBudget {
         &self.node().host().memory
+    }
+
+    pub fn time_slices(&self) -> &Arc<TimeSlices> {
+        &self.node().host().time_slices
     }
 
     pub fn work(&self) -> Work {

@@ -15,6 +15,7 @@ use crate::replication_gate::ReplicationGate;
 use crate::surroundings::Surroundings;
 use crate::tasks::Tasks;
 use crate::telemetry::Metrics;
+use crate::time_slices::TimeSlices;
 use crate::tls::{self, NodeTls};
 use crate::traffic::{Flow, Purpose, Traffic};
 
@@ -27,6 +28,7 @@ pub struct Host {
     pub tls: Option<NodeTls>,
     pub metrics: Arc<Metrics>,
     pub memory: MemoryBudget,
+    pub time_slices: Arc<TimeSlices>,
     pub replication_gate: ReplicationGate,
     pub traffic: Traffic,
     pub tasks: Tasks,
@@ -49,6 +51,7 @@ impl Host {
     ) -> Arc<Self> {
         Arc::new(Host {
             config,
+            time_slices: TimeSlices::new(surroundings.work),
             surroundings,
             clock,
             tls,

@@ -5,6 +5,7 @@
 //! - [`config`]: what it is told; [`tls`]: certificates, who is taken, and who was not; [`telemetry`]: the instruments
 //! - [`disk_health`] detects a stalled disk; [`guarded_engine`] and [`spare_worker`] keep such a disk from freezing the node
 //! - [`memory`]: the budget that requests, reads, scripts, links and apply share
+//! - [`time_slices`] keep expensive requests from delaying the other tasks
 //! - [`traffic`]: byte counts and the bandwidth limit between regions
 //! - [`subscribers`]: who listens to what; [`limits`]: what the storage can do at best; [`sizing`]: what it takes
 #![allow(
@@ -28,5 +29,6 @@ pub mod subscribers;
 pub mod surroundings;
 pub mod tasks;
 pub mod telemetry;
+pub mod time_slices;
 pub mod tls;
 pub mod traffic;

@@ -3,6 +3,7 @@
 //! One layer, written by hand and set behind the router, so that the route's name is known here.
 
 use std::convert::Infallible;
+use std::pin::pin;
 use std::task::{Context, Poll};
 
 use axum::extract::{MatchedPath, Request};
@@ -135,9 +136,17 @@ where
         };
         let observed = async move {
             let http = protocol.http();
+            let slices = http.data().time_slices();
             let mut response = match answer {
+                Either::Left(answer) if visit.matter() != Some(Matter::Probe) => {
+                    let answer = pin!(answer);
+                    slices.run(answer).await?
+                }
                 Either::Left(answer) => answer.await?,
-                Either::Right(waiting) => Box::pin(signed_in(http, &mut visit, *waiting)).await?,
+                Either::Right(waiting) => {
+                    let answer = Box::pin(signed_in(http, &mut visit, *waiting));
+                    slices.run(answer).await?
+                }
             };
             let is_data_unknown = is_data
                 && is_negative(&response)

@@ -14,6 +14,7 @@ use http::{HeaderValue, StatusCode};
 use http_body::{Body as _, Frame, SizeHint};
 
 use atoll_node_host::memory::{MemoryBudget, MemoryError, Pool, Reservation, SMALL_BYTES};
+use atoll_node_host::time_slices::TimeSlices;
 
 use super::Http;
 use super::activity::UnderWay;
@@ -50,6 +51,7 @@ pub(crate) fn share(http: &Http, response: &mut Response) -> Result<Option<Reser
     let reservation = retained.unwrap_or_else(|| budget.empty(Pool::Clients));
     let mut share = Share {
         budget,
+        slices: Arc::clone(http.data().time_slices()),
         retained_bytes: reservation.bytes(),
         reservation,
     };
@@ -75,7 +77,7 @@ pub(crate) fn share(http: &Http, response: &mut Response) -> Result<Option<Reser
         if has_sent {
             share.reservation.try_resize(share.retained_bytes);
         }
-        let Some(frame) = frames.next().await.transpose()? else {
+        let Some(frame) = share.slices.run(frames.next()).await.transpose()? else {
             return Ok::<_, axum::Error>(None);
         };
         share.hold(frame.len()).await.map_err(axum::Error::new)?;
@@ -87,6 +89,7 @@ pub(crate) fn share(http: &Http, response: &mut Response) -> Result<Option<Reser
 
 struct Share {
     budget: MemoryBudget,
+    slices: Arc<TimeSlices>,
     reservation: Reservation,
     retained_bytes: usize,
 }

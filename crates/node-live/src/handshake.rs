@@ -104,6 +104,7 @@ async fn run(
         .await?;
         socket.converse(conversation).await
     };
+    let conversing = http.data().time_slices().run(Box::pin(conversing));
     let end = match ending.run_until_cancelled(conversing).await {
         Some(ended) => ended.err().flatten(),
         None => Some(Code::Restart.because(

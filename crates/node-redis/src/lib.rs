@@ -179,7 +179,9 @@ impl Redis {
                 .spawn(killed.child_token().run_until_cancelled_owned(async move {
                     let admitting = Box::pin(redis.door.admit_or_say(stream, refusals::NEEDS_TLS));
                     if let Ok(Some(guest)) = timeout(HANDSHAKE_WITHIN, admitting).await {
-                        Box::pin(Connection::serve(redis, id, guest)).await;
+                        let slices = Arc::clone(redis.data.time_slices());
+                        let serving = Box::pin(Connection::serve(redis, id, guest));
+                        slices.run(serving).await;
                     }
                     drop(place);
                 }));
