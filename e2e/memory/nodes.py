@@ -27,8 +27,10 @@ class Node:
         self.url = f"http://127.0.0.1:{self.port}"
         self.config = directory / f"{name}.yaml"
         self.group = parent_group / f"atoll-{os.getpid()}-{name}" if parent_group else None
+        self.deaths: list[str] = []
 
     def start(self, program: str) -> None:
+        self.program = program
         command = [program, "node", "--config", str(self.config)]
         limit = str(self.limit_mib << 20)
         if self.group:
@@ -54,12 +56,24 @@ class Node:
                 time.sleep(0.05)
             self.group.rmdir()
 
-    def take_peak_mib(self) -> int:
-        """Peak resident memory since the previous call."""
-        assert self.process.poll() is None, f"{self.name} died with status {self.process.returncode}"
+    def restart(self) -> None:
+        self.kill()
+        self.start(self.program)
+
+    def supervise(self) -> None:
+        """Records the death of the node or of a worker, and restarts the node, as Kubernetes would."""
+        status, is_oom = self.process.poll(), False
         if self.group:
             events = next(file for name in ("memory.events", "memory.oom_control") if (file := self.group / name).exists())
-            assert "oom_kill 0" in events.read_text().splitlines(), f"the kernel killed a worker of {self.name}"
+            is_oom = "oom_kill 0" not in events.read_text().splitlines()
+        if is_oom or status is not None:
+            self.deaths.append(f"{self.name} was OOM-killed" if is_oom else f"{self.name} died with status {status}")
+            assert len(self.deaths) < 4, f"crash loop: {self.deaths}"
+            self.restart()
+
+    def take_peak_mib(self) -> int:
+        """Peak resident memory since the previous call."""
+        self.supervise()
         process = Path(f"/proc/{self.process.pid}")
         peak = int(re.findall(r"VmHWM:\s+(\d+)", (process / "status").read_text())[0]) >> 10
         (process / "clear_refs").write_text("5")

@@ -3,6 +3,7 @@
 import contextlib
 import http.client
 import json
+import re
 import socket
 import time
 from collections.abc import Callable, Container
@@ -63,24 +64,21 @@ def redis(*commands: list[object]) -> Request:
         words = [word if isinstance(word, bytes) else str(word).encode() for word in command]
         return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
 
-    data = b"".join(map(encode, commands))
+    # Parsing the replies would cost more than serving them. A final PING marks their end, and no value starts with a minus sign.
+    data = b"".join(map(encode, [*commands, ["PING"]]))
 
     def send(node: Node) -> bool:
-        try:
-            with socket.create_connection(("127.0.0.1", node.redis_port), TIMEOUT_SECONDS) as stream, stream.makefile("rb") as replies:
-                stream.sendall(data)
-                missing = len(commands)
-                while missing:
-                    line = replies.readline()
-                    if not line or line.startswith((b"-TRYAGAIN", b"-BUSY", b"-LOADING")):
-                        return False
-                    assert line[:1] != b"-", f"{commands[0][0]}: {line!r}"
-                    missing += max(int(line[1:]), 0) - 1 if line[:1] == b"*" else -1
-                    if line[:1] == b"$" and int(line[1:]) >= 0:
-                        replies.read(int(line[1:]) + 2)
-        except ConnectionError:
-            return False
-        return True
+        with contextlib.suppress(ConnectionError), socket.create_connection(("127.0.0.1", node.redis_port), TIMEOUT_SECONDS) as stream:
+            stream.sendall(data)
+            recent = b"\n"
+            while received := stream.recv(1 << 18):
+                recent = recent[-1000:] + received
+                if b"-" in recent and (error := re.search(rb"\n-(.*)\r", recent)):
+                    assert error[1].startswith((b"TRYAGAIN", b"BUSY", b"LOADING")), f"{commands[0][0]}: {error[1]!r}"
+                    return False
+                if recent.endswith(b"+PONG\r\n"):
+                    return True
+        return False
 
     return send
 

@@ -14,7 +14,6 @@ import signal
 import subprocess
 import sys
 import tempfile
-import threading
 import time
 import urllib.request
 from collections.abc import Callable
@@ -25,6 +24,7 @@ from pathlib import Path
 import control
 import workloads
 from nodes import FOLLOWERS, LIMITS_MIB, NAMES, Node, configure, free_ports
+from probes import Probe
 from progress import Progress
 from protocols import TIMEOUT_SECONDS, Request, web
 
@@ -56,18 +56,21 @@ def main() -> None:
     print(f"{directory}: {settings}.\n")
     nodes = configure(directory, json.loads(progress.once("ports", lambda: json.dumps(free_ports(names)))), options.cgroup)
     # The nodes stop first, which ends the requests of an interrupted run.
-    with ThreadPoolExecutor(options.clients + 3) as threads, contextlib.ExitStack() as running:
+    with ThreadPoolExecutor(options.clients) as threads, contextlib.ExitStack() as running:
         for node in nodes:
             node.start(options.program)
             running.callback(node.kill)
-        check(options, nodes, (directory / "archive").as_uri(), progress, threads)
+        probes = [Probe(HEALTH, nodes[0], 0.025), Probe(SMALL_WRITE, nodes[0], 0.1), Probe(SMALL_WRITE, nodes[1], 0.1)]
+        for probe in probes:
+            running.callback(probe.process.kill)
+        check(options, nodes, (directory / "archive").as_uri(), progress, partial(measure, nodes, probes, threads))
     if failed := [name for name, result in progress.results.items() if FAILED in result]:
         sys.exit(FAILED + "; ".join(failed))
     if not options.directory:
         shutil.rmtree(directory)
 
 
-def check(options: argparse.Namespace, nodes: list[Node], archive: str, progress: Progress, threads: ThreadPoolExecutor) -> None:
+def check(options: argparse.Namespace, nodes: list[Node], archive: str, progress: Progress, run_row: Callable[[str, Request, int], str]) -> None:
     def plan(shrink: int, conflict: str) -> dict[str, workloads.Workloads]:
         return dict(zip(GROUPS, [
             workloads.conflicts(conflict), workloads.keys(shrink), workloads.commands(shrink), workloads.databases(shrink),
@@ -75,7 +78,7 @@ def check(options: argparse.Namespace, nodes: list[Node], archive: str, progress
         ], strict=True))
 
     for node in nodes:
-        wait_until(partial(has, node, "/readyz"), node)
+        wait_until(partial(has, node, "/readyz"), nodes)
     routes = workloads.routes_of(fetch(nodes[0], "/v1/openapi.json"))
     names = [name for group in plan(1000, "").values() for name, _ in group]
     missing = workloads.required(routes) - {name.split()[0] for name in names}
@@ -89,15 +92,14 @@ def check(options: argparse.Namespace, nodes: list[Node], archive: str, progress
     for group, planned in plan(options.shrink, conflict).items():
         for name, request in planned if group in options.only else ():
             for clients in sorted({1, options.clients}):
-                print(progress.once(f"{name} from {clients}", partial(measure, name, request, clients, nodes, threads)), flush=True)
+                print(progress.once(f"{name} from {clients}", partial(run_row, name, request, clients)), flush=True)
     print(progress.once(f"restart after {' '.join(options.only)}", partial(restart_and_verify, options.program, nodes)))
 
 
 def restart_and_verify(program: str, nodes: list[Node]) -> str:
     began = time.monotonic()
     for node in nodes:
-        node.kill()
-        node.start(program)
+        node.restart()
     wait_for_replication(nodes)
     command = [program, "verify", "--timeout", f"{TIMEOUT_SECONDS}s"]
     done = subprocess.run(command, env={"ATOLL_SERVER": nodes[0].url}, capture_output=True, check=False)
@@ -108,7 +110,7 @@ def make_conflicts(nodes: list[Node], routes: workloads.Routes, shrink: int) -> 
     """Writes large values concurrently in two regions, and returns the ID of a conflict."""
     def switch_links(operation: str) -> None:
         for peer in LIMITS_MIB.keys() - {nodes[0].region}:
-            wait_until(partial(web("POST", routes[operation][1].replace("{name}", f"{peer}:{nodes[0].region}")), nodes[0]), nodes[0])
+            wait_until(partial(web("POST", routes[operation][1].replace("{name}", f"{peer}:{nodes[0].region}")), nodes[0]), nodes)
 
     # An interrupted run may have left the links paused.
     switch_links("resumeLink")
@@ -121,36 +123,27 @@ def make_conflicts(nodes: list[Node], routes: workloads.Routes, shrink: int) -> 
     return str(json.loads(fetch(nodes[0], "/v1/conflicts?collection=register&values=false"))["conflicts"][0]["id"])
 
 
-def measure(name: str, request: Request, clients: int, nodes: list[Node], threads: ThreadPoolExecutor) -> str:
-    """A wrong response fails only its row. A dead or stalled node ends the run."""
-    began, done = time.monotonic(), threading.Event()
-    try:
-        targets = [(HEALTH, nodes[0]), (SMALL_WRITE, nodes[0]), (SMALL_WRITE, nodes[1])]
-        probes = [threads.submit(worst_latency_ms, probe, node, done) for probe, node in targets]
-        sent = [threads.submit(request, nodes[0]) for _ in range(clients)]
-        problems = [repr(error) for one in sent if (error := one.exception())]
-        wait_for_replication(nodes)
-    finally:
-        done.set()
+def measure(nodes: list[Node], probes: list[Probe], threads: ThreadPoolExecutor, name: str, request: Request, clients: int) -> str:
+    """A wrong response or a dead node fails only its row. A crash loop or a stall ends the run."""
+    began = time.monotonic()
+    for probe in probes:
+        probe.start()
+    sent = [threads.submit(request, nodes[0]) for _ in range(clients)]
+    problems = [repr(error) for one in sent if (error := one.exception())]
+    wait_for_replication(nodes)
     served = sum(one.result() for one in sent if not one.exception())
-    latencies = [probe.result() for probe in probes]
+    latencies = [probe.finish() for probe in probes]
+    problems += [error for error in latencies if isinstance(error, str)]
     return row(name, f"{served} of {clients}", *latencies, *last_cells(nodes, began, problems[:1] or ([] if served else ["no client was served"])))
-
-
-def worst_latency_ms(probe: Request, node: Node, done: threading.Event) -> int:
-    """Includes the retries after a rejection."""
-    worst = 0.0
-    while not worst or not done.wait(0.1):
-        began = time.monotonic()
-        wait_until(partial(probe, node), node)
-        worst = max(worst, time.monotonic() - began)
-    return round(worst * 1000)
 
 
 def last_cells(nodes: list[Node], began: float, problems: list[str]) -> list[object]:
     peaks = {node: node.take_peak_mib() for node in nodes}
     # Resident memory includes shared pages of the binary, so the kernel's verdict takes precedence.
     problems = problems + [f"{node.name} exceeded its limit" for node, peak in peaks.items() if not node.group and peak > node.limit_mib]
+    for node in nodes:
+        problems += node.deaths
+        node.deaths = []
     return [round(time.monotonic() - began, 1), *peaks.values(), FAILED + "; ".join(problems) if problems else "ok"]
 
 
@@ -158,16 +151,17 @@ def wait_for_replication(nodes: list[Node]) -> None:
     """Entries arrive in causal order, so a region that has a new key has the origin's earlier writes."""
     for origin in nodes[:2]:
         path = f"/v1/collections/probe/keys/{time.time_ns()}"
-        wait_until(partial(web("PUT", path, 1), origin), origin)
+        wait_until(partial(web("PUT", path, 1), origin), nodes)
         for node in nodes:
-            wait_until(partial(has, node, path), node)
+            wait_until(partial(has, node, path), nodes)
 
 
-def wait_until(holds: Callable[[], bool], node: Node) -> None:
+def wait_until(holds: Callable[[], bool], nodes: list[Node]) -> None:
     deadline, pause = time.monotonic() + TIMEOUT_SECONDS, 0.01
     while not holds():
-        assert node.process.poll() is None, f"{node.name} died with status {node.process.returncode}"
-        assert time.monotonic() < deadline, f"{node.name} makes no progress"
+        for node in nodes:
+            node.supervise()
+        assert time.monotonic() < deadline, "the store makes no progress"
         time.sleep(pause)
         pause = min(2 * pause, 0.25)
 

@@ -136,7 +136,7 @@ def commands(shrink: int) -> Workloads:
     yield "redis:expiring", redis(["PEXPIRE", "set", 1])
     yield "redis:transactions", redis(["MULTI"], *(["SET", n, b"x" * 1400] for n in range(10_000 // shrink)), ["EXEC"])
     yield "redis:scripts", redis(["EVAL", "return redis.call('GET', KEYS[1])", 1, "string"])
-    yield "redis:channels", redis(["PUBLISH", "channel", b"x" * (8 << 20)])
+    yield "redis:channels", redis(["PUBLISH", "channel", value])
 
 
 def databases(shrink: int) -> Workloads:
