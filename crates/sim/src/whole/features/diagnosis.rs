@@ -8,6 +8,7 @@ use serde_json::json;
 use super::faults::Fault;
 use super::host::Syncs;
 use super::http::{Request, Response};
+use super::liveness::Failing;
 use super::plan::{AP, EU, REGIONS, US};
 use super::runtime::{now_ms, sleep_ms};
 use super::world::{Checked, World, ensure};
@@ -72,13 +73,12 @@ pub(super) async fn check_healthy(world: &World, within_ms: u64) -> Checked {
     }
 }
 
-/// `failing` describes a request that keeps failing.
-pub(super) async fn check_during_fault(world: &World, failing: Option<String>) {
+pub(super) async fn check_during_fault(world: &World, failing: &Failing) {
     world.record(check_hung_nodes(world).await);
     world.record(check_findings(world, failing).await);
 }
 
-async fn check_findings(world: &World, failing: Option<String>) -> Checked {
+async fn check_findings(world: &World, failing: &Failing) -> Checked {
     let fault = world.plan.fault;
     let findings = doctor(world, world.pick([US, AP])).await?;
     let headlines = headlines(&findings);
@@ -89,7 +89,9 @@ async fn check_findings(world: &World, failing: Option<String>) -> Checked {
     )?;
     let symptom = match fault {
         Fault::HungDisk | Fault::HungLeaderDisk => Some("a disk in eu hangs".into()),
-        _ => failing.filter(|_| world.store.regions().contains(&EU)),
+        _ => failing
+            .describe()
+            .filter(|_| world.store.regions().contains(&EU)),
     };
     if let Some(symptom) = symptom {
         // The subject of this finding is a collection, and its evidence lists the regions by definition.
@@ -100,8 +102,10 @@ async fn check_findings(world: &World, failing: Option<String>) -> Checked {
             .iter()
             .chain(differing.flat_map(|one| &one.evidence))
             .flat_map(|line| line.split(|c: char| !c.is_alphabetic()));
+        let is_named = words.any(|word| word == "eu");
+        // Behind a slow link, a backlog drains and a restarted region reconnects while the fault lasts.
         ensure(
-            words.any(|word| word == "eu"),
+            is_named || (fault == Fault::SlowLink && failing.has_recovered(world).await),
             "doctor-names-the-region",
             || format!("doctor finds {headlines:?}, although {symptom}"),
         )?;

@@ -143,7 +143,7 @@ pub(super) async fn inject(world: &Rc<World>) -> Checked {
             sleep_ms(end_ms.saturating_sub(now_ms())).await;
         }
     }
-    diagnosis::check_during_fault(world, probes.failing()).await;
+    diagnosis::check_during_fault(world, &probes.failing()).await;
     probes.stop();
     world.record(liveness::check_orders_during_fault(world).await);
     if matches!(fault, Fault::HungDisk | Fault::HungLeaderDisk) {

@@ -21,6 +21,7 @@ use super::world::{Checked, RECOVERY_MS, World, ensure};
 pub(super) const BOUND_MS: u64 = 3 * FAILOVER_AFTER_MS;
 /// How long probes keep running while `doctor` waits for an unreachable region.
 const DOCTOR_MS: u64 = 1500;
+const DEFAULT_TIMEOUT_MS: u64 = 5000;
 /// Each region's escrow share of the probed stock.
 const SHARE: usize = 10;
 
@@ -101,7 +102,7 @@ impl Probes {
                 healthy.contains(&region) && (probe != Probe::Home(EU) || healthy.contains(&EU));
             let timeout_ms = match probe {
                 // With the default timeout, a request that is merely slow does not count as failing.
-                _ if !is_required => 5000,
+                _ if !is_required => DEFAULT_TIMEOUT_MS,
                 // A sale asks the other regions one after the other.
                 Probe::Escrow => 3000,
                 Probe::Local | Probe::Majority | Probe::Home(_) => 1000,
@@ -144,13 +145,33 @@ impl Probes {
         let _ = tokio::time::timeout(left, all).await;
     }
 
-    /// Describes a request that keeps failing.
-    pub(super) fn failing(&self) -> Option<String> {
-        self.failing.borrow().values().next().cloned()
+    /// The requests that keep failing, as of now.
+    pub(super) fn failing(&self) -> Failing {
+        Failing(self.failing.borrow().clone())
     }
 
     pub(super) fn stop(mut self) {
         self.tasks.abort_all();
+    }
+}
+
+/// Probes whose latest request missed the bound.
+pub(super) struct Failing(BTreeMap<(usize, Probe), String>);
+
+impl Failing {
+    pub(super) fn describe(&self) -> Option<String> {
+        self.0.values().next().cloned()
+    }
+
+    /// Whether every probe now succeeds at the first attempt.
+    pub(super) async fn has_recovered(&self, world: &World) -> bool {
+        for &(region, probe) in self.0.keys() {
+            let request = probe.request(world, region).timeout_ms(DEFAULT_TIMEOUT_MS);
+            if !request.send(world, region).await.is_success() {
+                return false;
+            }
+        }
+        true
     }
 }
 
