@@ -8,8 +8,10 @@
 //! [`THINNED`]: one too many, and the one goes that leaves the smallest gap between its neighbours. So a lag of few
 //! heartbeats is exact, and marks stay spread over all of a long one, which is overstated by at most
 //! 2 / ([`THINNED`] - 2) of the longest lag that there was while they waited: 3.3 %.
+//!
+//! A backlog can be older than the meter, as after a Raft election. No heartbeat dates that backlog, so its entries do.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use atoll_core::{ReplicaId, VersionVector};
@@ -35,6 +37,10 @@ pub struct LagMeter {
     fresh_ms: Option<u64>,
     /// Heartbeats whose vectors are not applied yet, oldest first.
     marks: VecDeque<(u64, VersionVector)>,
+    /// What the first heartbeat announced.
+    inherited: VersionVector,
+    /// When each origin wrote the last of its entries that has arrived.
+    delivered_ms: BTreeMap<ReplicaId, u64>,
 }
 
 /// One reading.
@@ -71,6 +77,8 @@ impl LagMeter {
             heard_at: None,
             fresh_ms: None,
             marks: VecDeque::new(),
+            inherited: VersionVector::new(),
+            delivered_ms: BTreeMap::new(),
         }
     }
 
@@ -99,7 +107,9 @@ impl LagMeter {
             .filter(|&(r, _)| counts(r))
             .collect();
         self.announced.merge(&announced);
-        self.heard_at = Some(now.elapsed);
+        if self.heard_at.replace(now.elapsed).is_none() {
+            self.inherited.merge(&heartbeat.vector);
+        }
         self.fresh_ms.get_or_insert(heartbeat.source_ms);
         self.marks.push_back((heartbeat.source_ms, announced));
         if self.marks.len() > THINNED + RECENT {
@@ -127,6 +137,11 @@ impl LagMeter {
         }
     }
 
+    /// An entry that `origin` wrote at `written_ms` has arrived over any link.
+    pub fn on_delivered(&mut self, origin: ReplicaId, written_ms: u64) {
+        self.delivered_ms.insert(origin, written_ms);
+    }
+
     /// This region has applied `vector`.
     pub fn on_applied(&mut self, vector: &VersionVector) {
         while let Some((source_ms, announced)) = self.marks.front() {
@@ -142,7 +157,10 @@ impl LagMeter {
     fn fresh_of(&self, origin: ReplicaId, has: u64) -> Option<u64> {
         let marks = self.marks.iter();
         let applied = marks.take_while(|(_, announced)| announced.get(origin) <= has);
-        applied.last().map(|mark| mark.0).or(self.fresh_ms)
+        let fresh_ms = applied.last().map(|mark| mark.0).or(self.fresh_ms)?;
+        let is_inherited = has < self.inherited.get(origin);
+        let delivered_ms = self.delivered_ms.get(&origin).filter(|_| is_inherited);
+        Some(delivered_ms.map_or(fresh_ms, |ms| fresh_ms.min(*ms)))
     }
 
     /// The lag now. `applied` is this region's vector, `offset_ms` the source's clock minus this one's.
@@ -177,7 +195,8 @@ impl LagMeter {
         let is_behind = entries > 0 || silent;
         let time = self
             .fresh_ms
-            .map(|fresh_ms| if is_behind { since(fresh_ms) } else { one_way });
+            .map(|fresh_ms| if is_behind { since(fresh_ms) } else { one_way })
+            .max(by_origin.iter().map(|lag| lag.time).max());
         Lag {
             time,
             entries,
@@ -285,6 +304,20 @@ mod tests {
         meter.on_applied(&vector(&[(A, 5)]));
         meter.on_heartbeat(&beat(43_000, &[(A, 6), (B, 7)]), at(43_020));
         assert_eq!(read(&meter, &[(A, 5)], 44_000), (Some(4000), 1));
+    }
+
+    #[test]
+    fn a_backlog_that_is_older_than_the_meter_has_the_age_of_its_entries() {
+        let mut meter = meter(Carries::OwnEntries);
+        meter.on_heartbeat(&beat(600_000, &[(A, 9)]), at(600_020));
+        meter.on_delivered(A, WALL + 100);
+        assert_eq!(read(&meter, &[(A, 2)], 601_000), (Some(601_000), 7));
+        meter.on_delivered(A, WALL + 500_100);
+        assert_eq!(read(&meter, &[(A, 8)], 602_000), (Some(102_000), 1));
+        // Heartbeats date all later entries, so the idle time before a write is not lag.
+        meter.on_applied(&vector(&[(A, 9)]));
+        meter.on_heartbeat(&beat(602_000, &[(A, 10)]), at(602_020));
+        assert_eq!(read(&meter, &[(A, 9)], 603_000), (Some(3000), 1));
     }
 
     /// What a meter says that forgets nothing: the last heartbeat whose vector is applied.

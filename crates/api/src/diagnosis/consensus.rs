@@ -19,21 +19,20 @@ pub fn stalled_consensus(said: &StatusWithChores) -> Vec<Finding> {
     };
     // A region that gets no acknowledgements from most voters may be the faulty one itself.
     let has_quorum = 2 * (majority.stalled.len() + majority.missing.len()) < majority.voters.len();
-    let found = if has_quorum && !majority.stalled.is_empty() {
-        Vec::from_iter(majority.stalled.iter().map(|voter| {
-            let voter = life_of(voter);
-            let summary =
-                format!("region {voter} is connected, but does not acknowledge Majority writes");
-            stalled(voter, summary).seen([format!("reported by {region}")])
-        }))
-    } else {
-        Vec::from_iter(majority.problem.iter().map(|problem| {
-            stalled(
-                region,
-                format!("region {region} cannot commit Majority writes: {problem}"),
-            )
-        }))
-    };
+    let blamed = Vec::from_iter(majority.stalled.iter().filter(|_| has_quorum));
+    let mut found = Vec::from_iter(blamed.iter().map(|voter| {
+        let voter = life_of(voter);
+        let summary =
+            format!("region {voter} is connected, but does not acknowledge Majority writes");
+        stalled(voter, summary).seen([format!("reported by {region}")])
+    }));
+    // A quorum commits without a stalled follower, so that follower does not explain this region's problem.
+    let leader = majority.leader.as_ref();
+    let is_explained = leader.map_or(!blamed.is_empty(), |leader| blamed.contains(&leader));
+    if !is_explained && let Some(problem) = &majority.problem {
+        let summary = format!("region {region} cannot commit Majority writes: {problem}");
+        found.push(stalled(region, summary));
+    }
     explain::grouped(found)
 }
 
@@ -49,6 +48,15 @@ pub(super) fn look(world: &World<'_>, reported: &[Finding]) -> Vec<Found> {
             stalled(&finding.subject, finding.summary.clone()).seen(finding.evidence.clone()),
         );
     }
+    // An earlier diagnosis may have grouped the report under a slow link.
+    found.extend(
+        reported
+            .iter()
+            .filter(|one| one.name == Kind::LinkTooSlow.as_str())
+            .flat_map(|one| &one.explains)
+            .filter(|one| one.name == Kind::ConsensusStalled.as_str())
+            .map(|one| stalled(&one.subject, one.summary.clone())),
+    );
     let mut subjects = BTreeSet::new();
     found.retain(|one| subjects.insert(one.subject.to_string()));
     found

@@ -72,6 +72,8 @@ kinds! {
     WritesStopped,
     /// A node's disk completes syncs so slowly that writes can time out.
     DiskSlow,
+    /// A link is up, but has too little bandwidth for the write rate.
+    LinkTooSlow,
     /// A region is reachable, but cannot take part in cross-region consensus.
     ConsensusStalled,
     /// A link stopped at an entry that cannot be read.
@@ -90,8 +92,6 @@ kinds! {
     LinkDown,
     /// A person paused a link.
     LinkPaused,
-    /// A link is up, but has too little bandwidth for the write rate.
-    LinkTooSlow,
     /// A link lags more than the store is to.
     LagAboveObjective,
     /// The archive has no writer, cannot be written, has not caught up, or has lost objects.

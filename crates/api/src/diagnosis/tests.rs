@@ -153,6 +153,36 @@ fn a_stalled_voter_is_named_once_and_cannot_blame_the_others() {
 }
 
 #[test]
+fn only_a_stalled_leader_explains_why_another_region_cannot_commit() {
+    for (leader, expected) in [("ap", vec!["ap"]), ("us", vec!["ap", "eu"])] {
+        let mut said = status("eu", "eu-0");
+        said["majority"] = json!({"available": false, "term": 1, "leader": leader, "voters": REGIONS, "stalled": ["ap"], "problem": "timeouts"});
+        let findings = stalled_consensus(&serde_json::from_value(said).unwrap());
+        let subjects = Vec::from_iter(findings.iter().map(|one| one.subject.as_str()));
+        assert_eq!(subjects, expected);
+    }
+}
+
+#[test]
+fn a_slow_link_explains_the_stalled_voter_behind_it() {
+    let mut overview = store();
+    let mut said = status("us", "us-0");
+    said["majority"] = json!({"available": true, "term": 1, "voters": REGIONS, "stalled": ["ap"]});
+    overview.findings = stalled_consensus(&serde_json::from_value(said).unwrap());
+    let mut node = StatusWithChores::new(status_of(&mut overview, "ap").clone(), Vec::new());
+    node.slow_links = vec![crate::http::SlowLink {
+        from: "eu".into(),
+        ..crate::http::SlowLink::default()
+    }];
+    overview.findings.extend(slow_links(&node));
+    // The CLI diagnoses a node's overview again.
+    for _ in 0..2 {
+        overview.findings = check(&overview, &["LinkTooSlow eu:ap"]);
+        assert_eq!(overview.findings[0].explains[0].name, "ConsensusStalled");
+    }
+}
+
+#[test]
 fn stock_is_reported_once_and_only_for_visible_collections() {
     let mut overview = store();
     let scan =

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use atoll_core::{RegionName, ReplicaId, Timestamp};
 use atoll_replication::cadence::{self, Pace, Pending, TICK};
+use atoll_replication::delivery::Ready;
 use atoll_replication::healing::Role;
 use atoll_replication::lag::LagMeter;
 use atoll_replication::message::{Carries, Upstream};
@@ -126,6 +127,18 @@ impl Inbound {
         });
     }
 
+    /// Tells every meter how old the delivered entries are, because several links may have announced them.
+    pub(super) fn date_backlog(&mut self, ready: &[Ready]) {
+        let runs = ready.chunk_by(|a, b| a.dot.replica == b.dot.replica);
+        for entry in runs.filter_map(<[Ready]>::last) {
+            for link in self.links.values_mut() {
+                if let Some(lag) = &mut link.meter.lag {
+                    lag.on_delivered(entry.dot.replica, entry.time.millis());
+                }
+            }
+        }
+    }
+
     fn measure(&mut self, from: &RegionName) {
         let now = self.node.host.clock.now();
         let applied = self.node.vector();
@@ -168,6 +181,9 @@ impl Inbound {
                 .path(from)
                 .received_bytes(Purpose::Replication),
             is_mid_batch: open.is_some_and(|open| open.is_mid_batch),
+            has_coordinated_writes: catalog.collections.values().any(|spec| {
+                spec.rules.homes.is_some() || spec.rules.by_majority || spec.rules.has_minimum
+            }),
             rtt_seconds: rtt.map(|rtt| rtt.as_secs_f64()),
         };
         // The kernel accepts connections for a frozen source, too.

@@ -51,6 +51,7 @@ impl Inbound {
         if ready.is_empty() {
             return;
         }
+        self.date_backlog(&ready);
         let followed = self.count(&ready);
         let may_have_chunks = ready
             .iter()

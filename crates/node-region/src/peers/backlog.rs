@@ -25,7 +25,7 @@ struct Sample {
 }
 
 impl Backlog {
-    /// `is_late` says that the link is up, and exceeds the lag objective.
+    /// `is_late` says that the link is up, and lags more than the store tolerates.
     pub(super) fn record(&mut self, gauge: &Gauge, is_late: bool, now: Duration) {
         // Distance explains a lag of up to a round trip.
         if !is_late || gauge.lag_entries == 0 || gauge.lag_seconds <= gauge.rtt_seconds {

@@ -13,6 +13,9 @@ use atoll_replication::healing::{Pull, Role};
 use super::backlog::Backlog;
 use atoll_node_host::telemetry::OriginLag;
 
+/// Half of the default request timeout, because a coordinated write waits for replication in both directions.
+const COORDINATED_LAG_MAX_SECONDS: f64 = 2.5;
+
 /// The replication link from the target, which this node dials just as it dials requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Link {
@@ -67,6 +70,8 @@ pub(crate) struct Gauge {
     pub(crate) received_bytes: u64,
     /// Whether a batch has partly arrived.
     pub(crate) is_mid_batch: bool,
+    /// Whether the store has collections whose writes wait for replication.
+    pub(crate) has_coordinated_writes: bool,
 }
 
 /// A link, for those who watch.
@@ -240,8 +245,10 @@ impl LinkBoard {
             card.gauge = gauge;
             let is_late = card.lag_seconds(now) > self.max_lag.as_secs_f64();
             card.late_since = is_late.then(|| card.late_since.unwrap_or(now));
-            let is_up = card.is_up();
-            card.backlog.record(&card.gauge, is_late && is_up, now);
+            let delays_writes = card.gauge.has_coordinated_writes
+                && card.lag_seconds(now) > COORDINATED_LAG_MAX_SECONDS;
+            let is_behind = card.is_up() && (is_late || delays_writes);
+            card.backlog.record(&card.gauge, is_behind, now);
         });
     }
 
@@ -394,10 +401,8 @@ mod tests {
         Duration::from_secs(seconds)
     }
 
-    /// Caught: after a change of the leader, a region that nobody reaches was shown as fresh.
-    #[test]
-    fn a_link_that_is_not_measured_lags_for_as_long_as_nothing_comes() {
-        let board = LinkBoard::new("eu", s(2));
+    fn board_with_link(max_lag: Duration) -> (LinkBoard, RegionName) {
+        let board = LinkBoard::new("eu", max_lag);
         let from: RegionName = "us".parse().unwrap();
         let pull = Pull {
             from: from.clone(),
@@ -407,6 +412,38 @@ mod tests {
             silent_since: None,
         };
         board.show(&pull, s(100));
+        (board, from)
+    }
+
+    #[test]
+    fn a_link_within_the_objective_is_slow_if_coordinated_writes_can_time_out() {
+        for (has_coordinated_writes, lag_seconds, slow_links) in [
+            (true, 6.0, 1),
+            (true, 2.0, 0),
+            (false, 6.0, 0),
+            (false, 31.0, 1),
+        ] {
+            let (board, from) = board_with_link(s(30));
+            board.phase(&from, Phase::Streaming, None);
+            for second in 100..=105 {
+                let gauge = Gauge {
+                    lag_seconds: Some(lag_seconds),
+                    lag_entries: 40,
+                    credit_bytes: 512 << 10,
+                    received_bytes: 32_000 * second,
+                    has_coordinated_writes,
+                    ..Gauge::default()
+                };
+                board.measure(&from, gauge, s(second));
+            }
+            assert_eq!(board.slow_links().len(), slow_links, "{lag_seconds} s");
+        }
+    }
+
+    /// Caught: after a change of the leader, a region that nobody reaches was shown as fresh.
+    #[test]
+    fn a_link_that_is_not_measured_lags_for_as_long_as_nothing_comes() {
+        let (board, from) = board_with_link(s(2));
         let lag = |at| board.list(s(at))[0].lag_seconds;
         assert_eq!(lag(160), 60.0);
         let measured = |lag_seconds| Gauge {
