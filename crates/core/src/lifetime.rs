@@ -88,7 +88,7 @@ impl Slot {
     /// What is outlived at `now_ms`, given a key's root.
     #[must_use]
     pub fn outlived(&self, now_ms: u64) -> Option<Outlived> {
-        if self.siblings.len() < 2 || self.is_damaged || !self.may_expire() {
+        if !self.may_be_outlived() {
             return None;
         }
         let live = self.visible().filter(|v| v.content.is_live());
@@ -129,6 +129,11 @@ impl Slot {
             expires,
             data: Data::Covered(covered),
         })
+    }
+
+    /// If not, nothing is outlived at any time.
+    pub(crate) fn may_be_outlived(&self) -> bool {
+        self.siblings.len() > 1 && !self.is_damaged && self.may_expire()
     }
 
     /// When garbage collection next has work on the key of this root.

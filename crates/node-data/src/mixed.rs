@@ -16,7 +16,6 @@ use atoll_core::types::mixed::{
 use atoll_core::{CollectionName, Dot, VersionVector};
 use atoll_store::engine::{Budgeted, Read};
 use atoll_store::mixed::Space;
-use atoll_store::prefetch::Prefetched;
 use atoll_store::{StoreError, Written};
 
 use super::scripts::ScriptStep;
@@ -128,10 +127,7 @@ impl Data {
         }
         let catalog = self.catalog();
         let run = move |data: &Data, read: &dyn Read, batch: &Batch| {
-            let names = batch.calls.iter().flat_map(Call::keys);
-            let roots = names.flat_map(|name| batch.scope.locate(name));
-            let read = Prefetched::new(read, &catalog, roots);
-            Space::stored(&read, &catalog).draft(
+            Space::stored(read, &catalog).draft(
                 &batch.scope,
                 data.node().time().expiry_time(),
                 |mut draft| {
@@ -139,6 +135,7 @@ impl Data {
                         .calls
                         .iter()
                         .find_map(|call| data.scan_prefixes(&batch.scope, call));
+                    draft.uses_cached_strings = true;
                     batch.run(&mut draft)
                 },
             )

@@ -8,11 +8,11 @@ use atoll_core::expand::Failure;
 use atoll_core::extent::Extent;
 use atoll_core::intent::{Refusal, Rejection};
 use atoll_core::state::{BULK_DELETES_MIN, ReadState as _, SlotName, SlotPage};
-use atoll_core::types::mixed::{Draft, Fault, Keyspace, Outcome, Scope, Span};
+use atoll_core::types::mixed::{Draft, Fault, Keyspace, Outcome, Scope, Span, plain_string};
 use atoll_core::view::Lens;
 use atoll_core::{CollectionName, DataType, Path, Slot};
 
-use crate::engine::{Family, Read};
+use crate::engine::{Decoded, Family, Read};
 use crate::records::index::Index;
 use crate::records::{slot, slot_key};
 use crate::transaction::Transaction;
@@ -121,6 +121,23 @@ impl Keyspace for Space<'_> {
             State::Stored(read) => stored_slot(read, at),
             State::Applying(tx) => tx.slot(at),
         })
+    }
+
+    fn cached_string(&self, root: &SlotName, now_ms: u64) -> Outcome<Option<Bytes>> {
+        let State::Stored(read) = self.state else {
+            return Ok(None);
+        };
+        // After a failure, the command loads the key and reports the error.
+        let decode = |read: &dyn Read| -> Option<Decoded> {
+            let found = plain_string(root, |at| stored_slot(read, at)).ok()?;
+            let (value, until_ms) = found.unwrap_or_default();
+            Some(Decoded { value, until_ms })
+        };
+        let decoded = read.decoded(&slot_key::encode(root), &decode);
+        Ok(self
+            .noted(decoded.map_err(StoreError::from))?
+            .filter(|found| now_ms < found.until_ms)
+            .map(|found| found.value))
     }
 
     fn below(&self, root: &SlotName) -> Outcome<Vec<(Path, Slot)>> {

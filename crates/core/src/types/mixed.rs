@@ -42,7 +42,7 @@ pub use self::draft::Draft;
 pub use self::element::{Kind, VALUE_BYTES_MAX};
 pub use self::fault::{Fault, Outcome};
 pub use self::reply::{Protocol, Reply};
-pub use self::stored::{Keyspace, Span};
+pub use self::stored::{Keyspace, Span, plain_string};
 
 pub(super) struct Mixed;
 

@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use bytes::Bytes;
 
-use super::{Direction, EngineError, Family, Read, Visit};
+use super::{Decode, Decoded, Direction, EngineError, Family, Read, Visit};
 
 // Costs are in bytes read. A record, a lookup and a seek count as the bytes that take about as long.
 const RECORD: usize = 256;
@@ -94,6 +94,14 @@ impl Read for Budgeted<'_> {
             Err(EngineError::OverBudget) => self.give_up(),
             scanned => scanned.and_then(|()| self.spend(SEEK)),
         }
+    }
+
+    fn decoded(&self, prefix: &[u8], decode: &Decode<'_>) -> Result<Option<Decoded>, EngineError> {
+        let decoded = self.read.decoded(prefix, decode)?;
+        if let Some(found) = &decoded {
+            self.spend(2 * GET + found.value.len())?;
+        }
+        Ok(decoded)
     }
 }
 

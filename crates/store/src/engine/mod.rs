@@ -107,6 +107,21 @@ pub trait Read: Send + Sync {
         Err(EngineError::OverBudget)
     }
 
+    /// The result of `decode` for the key whose slots begin with `prefix`, which the [record cache](cached) keeps until one of them
+    /// changes. `None` without such a cache, or if `decode` fails.
+    ///
+    /// `decode` must depend only on those slots, and be the same function in all calls for the key.
+    ///
+    /// # Errors
+    /// [`EngineError::OverBudget`].
+    fn decoded(
+        &self,
+        _prefix: &[u8],
+        _decode: &Decode<'_>,
+    ) -> Result<Option<Decoded>, EngineError> {
+        Ok(None)
+    }
+
     /// [`Read::scan`] over all keys that begin with `prefix`.
     ///
     /// # Errors
@@ -269,6 +284,18 @@ impl dyn Engine + '_ {
 
 /// What a scan calls with each key and value; breaks to end it.
 pub type Visit<'a> = dyn FnMut(&[u8], &[u8]) -> ControlFlow<()> + 'a;
+
+/// See [`Read::decoded`].
+pub type Decode<'a> = dyn Fn(&dyn Read) -> Option<Decoded> + 'a;
+
+/// A key's value as readers see it. The default is valid at no time.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Decoded {
+    /// The value.
+    pub value: Bytes,
+    /// From this time on, a reader needs the key's slots.
+    pub until_ms: u64,
+}
 
 /// Where a key lives: the engine's independent key spaces. What they hold is said where records are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

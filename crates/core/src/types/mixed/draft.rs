@@ -30,6 +30,8 @@ pub struct Draft<'a> {
     drawn: u64,
     /// If set, `SCAN` lists only keys with these prefixes. Apply never sets this.
     pub scan_prefixes: Option<Vec<String>>,
+    /// Lets `GET` and `MGET` use cached strings. [`Draft::seen`] then omits their keys, so scripts and apply never set this.
+    pub uses_cached_strings: bool,
 }
 
 /// Bounds the time and memory of a draft, alike on every node.
@@ -111,6 +113,7 @@ impl<'a> Draft<'a> {
             keys: BTreeMap::new(),
             drawn: 0,
             scan_prefixes: None,
+            uses_cached_strings: false,
         }
     }
 
@@ -221,6 +224,23 @@ impl<'a> Draft<'a> {
             }));
         }
         Ok(intents)
+    }
+
+    /// A string's value, without loading its key. `None` says nothing about the key.
+    pub(super) fn cached_string(&self, name: &Bytes) -> Outcome<Option<Bytes>> {
+        if !self.uses_cached_strings {
+            return Ok(None);
+        }
+        let root = self.scope.locate(name)?;
+        let is_mixed = self.space.lens(&root.collection)?.spec.data_type == DataType::Mixed;
+        if !is_mixed || self.keys.contains_key(&root) {
+            return Ok(None);
+        }
+        let found = self.space.cached_string(&root, self.now_ms)?;
+        if let Some(value) = &found {
+            self.effort.read(value.len())?;
+        }
+        Ok(found)
     }
 
     /// A key as what it is.

@@ -24,6 +24,8 @@ pub trait Keyspace {
     fn lens(&self, collection: &CollectionName) -> Outcome<Lens<'_>>;
     /// Empty when there is none.
     fn slot(&self, at: &SlotName) -> Outcome<Slot>;
+    /// The key's [`plain_string`], if it has not expired and there is a cache for it.
+    fn cached_string(&self, root: &SlotName, now_ms: u64) -> Outcome<Option<Bytes>>;
     /// The slots below a key's root.
     fn below(&self, root: &SlotName) -> Outcome<Vec<(Path, Slot)>>;
     /// Visits the same slots without holding them all.
@@ -134,6 +136,25 @@ static ONE_STRING: [index::Part; 1] = [index::Part {
     first: Bytes::new(),
     last: Bytes::new(),
 }];
+
+/// The value and expiry time of a Mixed key that is the same string at all times until it expires.
+///
+/// # Errors
+/// When `slot` fails.
+pub fn plain_string<E>(
+    root: &SlotName,
+    slot: impl Fn(&SlotName) -> Result<Slot, E>,
+) -> Result<Option<(Bytes, u64)>, E> {
+    let string = slot(&root.at(Kind::String.path(b"")))?;
+    if !element::is_live(&string) {
+        return Ok(None);
+    }
+    let marks = slot(root)?;
+    let expires_ms = marks.expires().map_or(u64::MAX, |expires| expires.at);
+    Ok(Element::of(Kind::String, &Bytes::new(), &string)
+        .filter(|_| !marks.may_be_outlived())
+        .map(|found| (found.value, expires_ms)))
+}
 
 /// A key of a Mixed collection.
 pub(super) struct MixedKey<'a> {

@@ -158,7 +158,10 @@ impl Cache {
         let reply = Space::stored(&**region.engine(), region.catalog()).draft(
             &self.scope,
             store.now_ms,
-            |mut draft| draft.run(&call),
+            |mut draft| {
+                draft.uses_cached_strings = true;
+                draft.run(&call)
+            },
         );
         reply
             .map(texts)
@@ -190,6 +193,8 @@ impl Cache {
             Answer::One(value) => serde_json::from_slice(&value.data).map_err(Violation::broken)?,
             Answer::Absent | Answer::Several(_) => Json::Null,
         };
+        // The scan has displaced the cached string, which the next write must invalidate.
+        read("mget k")?;
         equal("index-follows-slots", &by_slots, &by_commands)
     }
 }

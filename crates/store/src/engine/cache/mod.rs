@@ -17,7 +17,8 @@ use bytes::Bytes;
 use self::group::Group;
 use self::table::{Table, Version};
 use super::{
-    Batch, Direction, Disk, Engine, EngineError, Family, Figures, OpenError, Read, Stage, Visit,
+    Batch, Decode, Decoded, Direction, Disk, Engine, EngineError, Family, Figures, OpenError, Read,
+    Stage, Visit,
 };
 
 /// The size of the largest record or group that is cached, including keys.
@@ -94,6 +95,10 @@ impl Read for Cached {
     ) -> Result<(), EngineError> {
         self.current()
             .short_scan(family, from, to, direction, visit)
+    }
+
+    fn decoded(&self, prefix: &[u8], decode: &Decode<'_>) -> Result<Option<Decoded>, EngineError> {
+        self.current().decoded(prefix, decode)
     }
 }
 
@@ -293,5 +298,17 @@ impl Read for View<'_> {
         self.scan_with(family, (from, to), direction, visit, |visit| {
             self.stored.short_scan(family, from, to, direction, visit)
         })
+    }
+
+    fn decoded(&self, prefix: &[u8], decode: &Decode<'_>) -> Result<Option<Decoded>, EngineError> {
+        Ok(self.table.decoded(self.version, prefix).or_else(|| {
+            // Caching the records too would triple the key's memory.
+            let records = View {
+                stored: self.stored,
+                table: self.table,
+                version: self.version.without_fills(),
+            };
+            decode(&records).inspect(|found| self.table.fill_decoded(self.version, prefix, found))
+        }))
     }
 }

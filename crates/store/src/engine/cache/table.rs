@@ -16,7 +16,7 @@ use twox_hash::XxHash3_128;
 
 use super::ITEM_BYTES_MAX;
 use super::group::{self, Group, Write};
-use crate::engine::{Batch, Change, Family};
+use crate::engine::{Batch, Change, Decoded, Family};
 
 const SHARDS: usize = 16;
 /// An estimate of an item's table entry, reference count and allocator rounding.
@@ -33,6 +33,13 @@ pub(super) struct Table {
 /// Counts the starts and ends of commits. It is odd during a commit, and after a failed one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Version(u64);
+
+impl Version {
+    /// Sees the same items, because all stamps are even, but adds none.
+    pub(super) fn without_fills(self) -> Version {
+        Version(self.0 | 1)
+    }
+}
 
 impl Table {
     pub(super) fn new(capacity_bytes: usize) -> Table {
@@ -79,6 +86,7 @@ impl Table {
             {
                 Content::Record(value) => value.clone(),
                 Content::Group(group) => group.get(key).map(Bytes::copy_from_slice),
+                Content::Decoded(_) => return None,
             },
         )
     }
@@ -87,7 +95,28 @@ impl Table {
         let shard = self.shard(prefix);
         match shard.get(version, Name::group(prefix))? {
             Content::Group(group) => Some(Arc::clone(group)),
-            Content::Record(_) => None,
+            Content::Record(_) | Content::Decoded(_) => None,
+        }
+    }
+
+    pub(super) fn decoded(&self, version: Version, prefix: &[u8]) -> Option<Decoded> {
+        let shard = self.shard(prefix);
+        match shard.get(version, Name::group(prefix))? {
+            Content::Decoded(decoded) => Some(decoded.clone()),
+            Content::Record(_) | Content::Group(_) => None,
+        }
+    }
+
+    pub(super) fn fill_decoded(&self, version: Version, prefix: &[u8], decoded: &Decoded) {
+        // No commit would invalidate an item with any other prefix.
+        let is_group = group::prefix_of(prefix) == Some(prefix);
+        if is_group && prefix.len() + decoded.value.len() <= ITEM_BYTES_MAX {
+            // The value may be a slice of a much larger record.
+            let copy = Decoded {
+                value: Bytes::copy_from_slice(&decoded.value),
+                until_ms: decoded.until_ms,
+            };
+            self.fill(version, Name::group(prefix), Content::Decoded(copy));
         }
     }
 
@@ -210,9 +239,12 @@ impl Commit<'_> {
         }
         let mut shard = self.table.shard(prefix);
         if family == group::FAMILY
-            && let Some(Content::Group(group)) = shard.peek(Name::group(prefix))
+            && let Some(old) = shard.peek(Name::group(prefix))
         {
-            let content = group.updated(run).map(Arc::new).map(Content::Group);
+            let content = match old {
+                Content::Group(group) => group.updated(run).map(Arc::new).map(Content::Group),
+                Content::Record(_) | Content::Decoded(_) => None,
+            };
             shard.set(self.version, Name::group(prefix), content);
         }
         // History is read only between its put and its delete. Other records are cached by their first read.
@@ -313,6 +345,8 @@ struct Item {
 enum Content {
     Record(Option<Bytes>),
     Group(Arc<Group>),
+    /// Has the name of its group, so that a commit finds either with one lookup.
+    Decoded(Decoded),
 }
 
 struct ByMemory;
@@ -322,6 +356,7 @@ impl Weighter<Name<Box<[u8]>>, Item> for ByMemory {
         let content_bytes = match &item.content {
             Content::Record(value) => value.as_ref().map_or(0, Bytes::len),
             Content::Group(group) => group.memory_bytes(),
+            Content::Decoded(decoded) => decoded.value.len(),
         };
         (OVERHEAD_BYTES + name.key.len() + content_bytes) as u64
     }

@@ -41,6 +41,16 @@ fn values(read: &dyn Read, prefix: &[u8]) -> Vec<u8> {
     found
 }
 
+/// The values of a key's slots, from the decoded item if there is a cache.
+fn decoded(read: &dyn Read, prefix: &[u8]) -> Bytes {
+    let decode = |read: &dyn Read| Decoded {
+        value: values(read, prefix).into(),
+        until_ms: 1,
+    };
+    let cached = read.decoded(prefix, &|read: &dyn Read| Some(decode(read)));
+    cached.unwrap().unwrap_or_else(|| decode(read)).value
+}
+
 fn random_key(dice: &mut Dice) -> Vec<u8> {
     let stems = ["a\0\x01", "b\0\x01", "a\0\x02", "a\0"];
     let tails = ["", "", "\x01", "x\0\x01", "y"];
@@ -77,6 +87,9 @@ fn random_reads(read: &dyn Read, seed: u64) -> Vec<Option<Bytes>> {
     for _ in 0..10 {
         let (family, key) = (*dice.pick(&FAMILIES), random_key(&mut dice));
         found.push(read.get(family, &random_key(&mut dice)).unwrap());
+        if dice.one_in(3) {
+            found.push(Some(decoded(read, &random_key(&mut dice))));
+        }
         let end = if dice.one_in(4) {
             random_key(&mut dice)
         } else {
@@ -169,6 +182,29 @@ fn a_keys_slots_are_cached_together_and_uncached_reads_see_the_disk() {
     };
     check(&*engine);
     engine.snapshot(check);
+}
+
+#[test]
+fn a_decoded_key_is_cached_without_its_records_until_any_slot_changes() {
+    let (disk, engine) = engines(1 << 20);
+    engine.commit(&puts(&[ROOT], b"1")).unwrap();
+    assert_eq!(decoded(&*engine, ROOT), "1");
+    disk.commit(&puts(&[ROOT], b"2")).unwrap();
+    assert_eq!(decoded(&*engine, ROOT), "1");
+    assert_eq!(get(&*engine, ROOT).unwrap(), "2");
+    engine.commit(&puts(&[FIELD], b"3")).unwrap();
+    assert_eq!(decoded(&*engine, ROOT), "23");
+}
+
+#[test]
+fn a_key_that_was_decoded_during_a_commit_is_not_cached() {
+    let (_, engine) = engines(1 << 20);
+    let overtaken = |_: &dyn Read| {
+        engine.commit(&puts(&[ROOT], b"new")).unwrap();
+        Some(Decoded::default())
+    };
+    assert!(engine.decoded(ROOT, &overtaken).unwrap().is_some());
+    assert_eq!(decoded(&*engine, ROOT), "new");
 }
 
 #[test]

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use atoll_core::types::mixed::{self, Batch, Call, Protocol, Reply, Scope};
 use atoll_core::{DataType, Level, Policy, UpdateDelete};
 use atoll_store::Command;
+use atoll_store::engine::cached;
 use atoll_store::mixed::Space;
 
 use super::commands::{all_types, at, configure, name, spec};
@@ -58,11 +59,17 @@ impl Pair {
     /// The scalars of the reply, separated by spaces.
     pub(crate) fn read(&self, place: usize, ms: u64, line: &str) -> String {
         let (region, batch) = (self.0.seats[place].region(), batch(line, 0));
-        let space = Space::stored(&**region.engine(), region.catalog());
-        let reply = space.draft(&batch.scope, at(ms).millis(), |mut draft| {
-            draft.run(&batch.calls[0])
+        let engine = cached(Arc::clone(region.engine()), 1 << 20);
+        let space = Space::stored(&*engine, region.catalog());
+        let [loaded, miss, hit] = [false, true, true].map(|uses_cached_strings| {
+            let reply = space.draft(&batch.scope, at(ms).millis(), |mut draft| {
+                draft.uses_cached_strings = uses_cached_strings;
+                draft.run(&batch.calls[0])
+            });
+            text(reply.unwrap())
         });
-        text(reply.unwrap())
+        assert_eq!([&miss, &hit], [&loaded; 2], "{line}");
+        loaded
     }
 
     /// Delivers everything, and returns the reply on which the regions agree.

@@ -49,11 +49,18 @@ pub(super) fn grown(value: &[u8], length: usize) -> Outcome<Vec<u8>> {
 }
 
 pub(super) fn get(draft: &mut Draft<'_>, args: &mut Arguments<'_>) -> Outcome<Reply> {
-    Ok(read(draft, args.next()?)?.into())
+    let name = args.next()?;
+    match draft.cached_string(name)? {
+        Some(value) => Ok(Reply::Bulk(value)),
+        None => Ok(read(draft, name)?.into()),
+    }
 }
 
 pub(super) fn get_many(draft: &mut Draft<'_>, args: &mut Arguments<'_>) -> Outcome<Reply> {
     let values = args.rest.iter().map(|name| {
+        if let Some(value) = draft.cached_string(name)? {
+            return Ok(Reply::Bulk(value));
+        }
         let key = draft.any(name)?;
         Ok(if key.kind == Kind::String {
             key.get(&WHOLE)?.into()
