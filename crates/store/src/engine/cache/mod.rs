@@ -110,7 +110,7 @@ impl Engine for Cached {
                 stored,
                 table,
                 version,
-            })
+            });
         });
     }
 
