@@ -22,7 +22,7 @@ const RECORD_BYTES: usize = 256;
 /// A record without a value, such as an index row.
 const ROW_BYTES: usize = 32;
 /// A value is held as stored, as rendered, and in the response, whose buffer is copied when it grows.
-const VALUE_COPIES: usize = 4;
+pub(crate) const VALUE_COPIES: usize = 4;
 /// The memory for a full page of results.
 const RESPONSE_BYTES: usize = 48 << 20;
 
@@ -182,6 +182,10 @@ impl Read for Metered<'_> {
         self.1.charge_value(self.0.get_uncached(family, key)?)
     }
 
+    fn reserve_memory(&self, bytes: usize) -> Result<(), EngineError> {
+        self.1.charge(0, bytes)
+    }
+
     fn scan(
         &self,
         family: Family,
@@ -222,9 +226,13 @@ impl Read for Metered<'_> {
 
 #[cfg(test)]
 mod tests {
+    use atoll_core::{CollectionName, Key};
     use atoll_node_host::memory::{MemoryBudget, Plan};
+    use atoll_store::engine::MemoryEngine;
+    use atoll_store::texts::Reader;
 
     use super::*;
+    use crate::yjs::footprint;
 
     const MIB: usize = 1 << 20;
 
@@ -233,6 +241,37 @@ mod tests {
         let budget = MemoryBudget::new(Plan::new(None, Some(256 * MIB)));
         let meter = Meter::new(budget.empty(Pool::Reads), Retains::PAGE, false);
         assert!((1..1000).all(|scanned| meter.charge(MIB, scanned * MIB).is_ok()));
+    }
+
+    #[test]
+    fn a_text_is_metered_by_its_changes() {
+        let (collection, key): (CollectionName, Key) = ("c".parse().unwrap(), "k".parse().unwrap());
+        let engine = MemoryEngine::default();
+        // 10 MB as one binary value, and as 2,000,000 empty values.
+        let one: (&[u8], Vec<u8>) = (
+            &[1, 1, 7, 0, 3, 1, 1, b't', 0x80, 0xAD, 0xE2, 4],
+            vec![0; 10_000_000],
+        );
+        let many: (&[u8], Vec<u8>) = (
+            &[1, 0x80, 0x89, 0x7A, 7, 0],
+            [3, 1, 1, b't', 0].repeat(2_000_000),
+        );
+        for ((head, runs), fits) in [(one, true), (many, false)] {
+            let update = Bytes::from([head, runs.as_slice(), [0_u8].as_slice()].concat());
+            let budget = MemoryBudget::new(Plan::new(None, Some(512 * MIB)));
+            let meter = Meter::new(budget.empty(Pool::Reads), Retains::Response, true);
+            let read = Metered(&engine, &meter);
+            let reader = Reader::open(&read, &collection, &key).unwrap();
+            assert_eq!(
+                footprint::reserve(&reader, &[update], footprint::MERGE).is_ok(),
+                fits
+            );
+            let is_too_small = matches!(
+                meter.shortage(),
+                Some((MemoryError::NodeTooSmall { .. }, _))
+            );
+            assert_ne!(is_too_small, fits);
+        }
     }
 
     #[test]

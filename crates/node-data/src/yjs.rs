@@ -9,6 +9,7 @@
 //! | [`document`], [`shown`], [`undo`] | load them into `yrs`, to show a text or to take it back to what it was |
 //! | [`hazards`], [`repair`] | reject or neutralize items that would make a text unreadable |
 //! | [`parts`] | imports a text that exceeds one update |
+//! | [`footprint`] | reserves memory by the number of changes |
 //! | [`isolated`] | runs `yrs` in a worker process |
 
 mod clocks;
@@ -16,6 +17,7 @@ mod decode;
 mod document;
 mod encode;
 pub mod folding;
+pub mod footprint;
 mod garbage;
 mod hazards;
 mod isolated;

@@ -19,6 +19,7 @@ use super::outbox::{Told, Waiting};
 use super::room::{Event, Pending};
 use super::rooms::{Rooms, Seat};
 use atoll_node_data::memory::Reservation;
+use atoll_node_data::yjs::footprint;
 use atoll_node_data::yjs::lib0::Reader;
 use atoll_node_data::yjs::shape;
 use atoll_node_data::yjs::updates::{self, Checked};
@@ -264,9 +265,10 @@ impl Conversation {
         let speaks_first = name.is_none();
         let read = text.read(move |reader| {
             let vector = if speaks_first {
-                Some(updates::state_vector(
-                    &reader.updates(reader.text.parts())?,
-                )?)
+                Some(updates::state_vector(&footprint::load(
+                    reader,
+                    footprint::CLOCKS,
+                )?)?)
             } else {
                 None
             };
@@ -381,7 +383,7 @@ impl Conversation {
 /// The answers to a client's state vector. Hocuspocus waits to be asked for its difference each time.
 async fn sync(text: &Text, name: Option<String>, vector: Bytes) -> Result<Vec<Bytes>, Close> {
     let read = text.read(move |reader| {
-        let (updates, name) = (reader.updates(reader.text.parts())?, name.as_deref());
+        let (updates, name) = (footprint::load(reader, footprint::MERGE)?, name.as_deref());
         let mut replies =
             vec![Said::Difference(&updates::difference(&updates, &vector)?).write(name)];
         if name.is_some() {
@@ -396,7 +398,7 @@ async fn sync(text: &Text, name: Option<String>, vector: Bytes) -> Result<Vec<By
 async fn unless_known(text: &Text, update: Checked) -> Result<Checked, Close> {
     let read = text.read(move |reader| {
         let is_known = updates::covers(
-            &reader.updates(reader.text.parts())?,
+            &footprint::load(reader, footprint::CLOCKS)?,
             std::slice::from_ref(&update.bytes),
         );
         Ok(if is_known { Checked::empty() } else { update })

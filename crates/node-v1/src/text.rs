@@ -21,7 +21,7 @@ use super::head::Head;
 use super::{Answer, V1, condition, query, reply};
 use atoll_node_data::memory::Reservation;
 use atoll_node_data::yjs::updates::{self, Checked};
-use atoll_node_data::yjs::{self, TEXT_BYTES_MAX, folding};
+use atoll_node_data::yjs::{self, TEXT_BYTES_MAX, folding, footprint};
 use atoll_node_data::{self as data, DataError, Text};
 use atoll_node_http::bounds::JSON_DEPTH_MAX;
 use atoll_node_http::media::Media;
@@ -208,6 +208,7 @@ fn content(
             "the text has no version at or before that time; ?versions=true lists the versions",
         )));
     }
+    footprint::reserve(reader, &parts, footprint::MERGE)?;
     updates::for_editors(&parts).map(Ok)
 }
 

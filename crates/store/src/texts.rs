@@ -47,6 +47,14 @@ impl<'a> Reader<'a> {
         Ok(self.text.is_deleted_for_all(&stable))
     }
 
+    /// See [`Read::reserve_memory`].
+    ///
+    /// # Errors
+    /// When the memory is unavailable.
+    pub fn reserve_memory(&self, bytes: usize) -> Result<(), StoreError> {
+        Ok(self.read.reserve_memory(bytes)?)
+    }
+
     /// The updates of some of its parts.
     ///
     /// # Errors
@@ -55,10 +63,16 @@ impl<'a> Reader<'a> {
         &self,
         parts: impl IntoIterator<Item = &'p Part>,
     ) -> Result<Vec<Bytes>, StoreError> {
-        let mut updates = Vec::new();
+        let (mut updates, mut loaded_bytes) = (Vec::new(), 0_usize);
         for part in parts {
             match part.version() {
-                Some(version) => updates.push(self.version(version)?.ok_or(StoreError::NoWhole)?),
+                Some(version) => {
+                    let update = self.version(version)?.ok_or(StoreError::NoWhole)?;
+                    // Each region can have its own snapshot, and all of them stay in memory.
+                    loaded_bytes += update.len();
+                    self.reserve_memory(2 * loaded_bytes)?;
+                    updates.push(update);
+                }
                 None if part.update.is_empty() => {}
                 None => updates.push(part.update.clone()),
             }

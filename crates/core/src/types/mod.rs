@@ -109,7 +109,9 @@ impl DataType {
         with_rules!(self, T => T::LIMITS_PARTS)
     }
 
-    pub(crate) fn current(self, slots: &[(Path, Slot)]) -> Cow<'_, [(Path, Slot)]> {
+    /// The slots without the versions that belong to a replaced object. Slots below a deleted object are unchanged.
+    #[must_use]
+    pub fn current(self, slots: &[(Path, Slot)]) -> Cow<'_, [(Path, Slot)]> {
         with_rules!(self, T => T::current(slots))
     }
 

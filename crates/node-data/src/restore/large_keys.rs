@@ -1,6 +1,7 @@
 //! Restores one key, in parts if it exceeds the limits of one write.
 //!
 //! Parts that fit one log entry are written atomically. Otherwise each write requires that no client has written the key since the previous one.
+//! A leader can fail between those writes, so a key that looks like their result is never reported as kept.
 
 use std::time::Duration;
 
@@ -9,10 +10,10 @@ use bytes::Bytes;
 use atoll_api::http::{BatchItem, RawJson, Reason, VALUE_BYTES_MAX};
 use atoll_core::extent::ENTRY_BYTES_MAX;
 use atoll_core::home::HomeBy;
-use atoll_core::intent::{Action, Intent, Precondition, Rejection};
+use atoll_core::intent::{Action, Intent, PARTS_MAX, Precondition, Rejection};
 use atoll_core::view::{self, Lens};
-use atoll_core::{DataType, Level, Value, VersionVector, types};
-use atoll_store::query;
+use atoll_core::{Content, DataType, Key, Level, Value, VersionVector, types};
+use atoll_store::query::{self, Slots};
 
 use super::reverting::Newer;
 use super::writing_back::{self, KEY_BYTES, KeyWrite, Sent, TOGETHER_BYTES_MAX};
@@ -23,6 +24,9 @@ use atoll_node_region::backup::jobs::Failure;
 const PART_SLOTS: [usize; 3] = [8000, 500, 32];
 /// How long a part may take to arrive from the key's home region.
 const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(600);
+/// An upper bound for what a slot adds to a log entry, without its key, path and value.
+const SLOT_BYTES: usize = 128;
+pub(super) const LOOKS_INCOMPLETE: &str = "the key may be only partly restored; unless a client replaced it, restore it again with --mode AsOf";
 
 /// Leaves the parts in `write`, so that a key that a constraint rejects can be retried together with others.
 pub(super) async fn send(data: &Data, write: &mut KeyWrite) -> Result<Sent, Failure> {
@@ -39,15 +43,27 @@ pub(super) async fn send(data: &Data, write: &mut KeyWrite) -> Result<Sent, Fail
     write.intents = data
         .work()
         .run_sized(bytes, || in_parts(&lens, &write.intents));
+    let data_type = lens.spec.data_type;
+    let is_valid = |intent: &Intent| intent.action.check(data_type).is_ok();
+    // The current value must stay if a later part is certain to fail.
+    let is_divisible = write.is_large
+        && data
+            .work()
+            .run_sized(bytes, || write.intents.iter().all(is_valid));
+    let count_min = if is_divisible {
+        first_write_len(&write.intents)
+    } else {
+        write.intents.len()
+    };
     let mut count = if may_fit {
         write.intents.len()
     } else {
-        group_len(&write.intents)
+        group_len(&write.intents).max(count_min)
     };
     loop {
         match writing_back::send_first(data, write, count).await? {
-            Sent::Refused(Rejection::TooLarge(_)) if count > 1 => {
-                count = group_len(&write.intents[..count / 2]);
+            Sent::Refused(Rejection::TooLarge(_)) if count > count_min => {
+                count = group_len(&write.intents[..count / 2]).max(count_min);
             }
             Sent::Done(session) => {
                 let rest = Box::pin(send_rest(data, write, count, session)).await;
@@ -56,6 +72,64 @@ pub(super) async fn send(data: &Data, write: &mut KeyWrite) -> Result<Sent, Fail
             sent @ (Sent::Repeated | Sent::Refused(_) | Sent::Incomplete(_)) => return Ok(sent),
         }
     }
+}
+
+/// Whether an archived key may take several writes. JSON can take six bytes for each stored byte.
+pub(super) fn is_large(key: &Key, slots: &Slots) -> bool {
+    let mut bytes = 0_usize;
+    for (path, slot) in slots {
+        let values = slot
+            .siblings
+            .iter()
+            .map(|version| version.content.value_bytes());
+        bytes += SLOT_BYTES + key.as_bytes().len() + path.as_bytes().len() + values.sum::<usize>();
+    }
+    bytes > ENTRY_BYTES_MAX / 6
+}
+
+/// Whether no more of the archived versions remain than a restore's first part can leave unchanged.
+pub(super) fn is_rewritten(data_type: DataType, archived: &Slots, live: &Slots) -> bool {
+    let (mut count, mut bytes) = (0_usize, 0_usize);
+    let live = data_type.current(live);
+    // The fields of a deleted object stay in storage until they are swept.
+    let mut leaf: Option<&[u8]> = None;
+    for (path, slot) in &*live {
+        if leaf.is_some_and(|prefix| path.as_bytes().starts_with(prefix)) {
+            continue;
+        }
+        let is_object = slot
+            .siblings
+            .iter()
+            .any(|version| version.content == Content::Object);
+        if data_type == DataType::Document && !is_object {
+            leaf = Some(path.as_bytes());
+        }
+        let Ok(index) = archived.binary_search_by(|(other, _)| other.cmp(path)) else {
+            continue;
+        };
+        let earlier = &archived[index].1.siblings;
+        for version in &slot.siblings {
+            if version.content != Content::Tombstone
+                && earlier.iter().any(|other| other.dot == version.dot)
+            {
+                count += 1;
+                bytes += version.content.value_bytes();
+            }
+        }
+    }
+    count <= PARTS_MAX && bytes <= 4 * VALUE_BYTES_MAX
+}
+
+/// The fewest intents of the first write, which never only deletes.
+fn first_write_len(intents: &[Intent]) -> usize {
+    let last = intents.iter().position(|intent| !must_be_first(intent));
+    last.map_or(intents.len(), |index| index + 1)
+}
+
+/// Only the first write is idempotent, so counters in a later one would add up if two regions restore them.
+fn must_be_first(intent: &Intent) -> bool {
+    intent.action == Action::Delete
+        || matches!(&intent.action, Action::Ops(text) if text.starts_with(br#"{"increment""#))
 }
 
 /// Continues after `done` intents, the last of which was written with `session`.
@@ -135,11 +209,7 @@ fn in_parts(lens: &Lens<'_>, intents: &[Intent]) -> Vec<Intent> {
         );
     }
     if lens.spec.data_type == DataType::Map {
-        // Counters follow the delete, because only the first write is idempotent.
-        all.sort_by_key(|intent| {
-            intent.action != Action::Delete
-                && !intent.action.payload().starts_with(br#"{"increment""#)
-        });
+        all.sort_by_key(|intent| !must_be_first(intent));
     }
     all
 }
@@ -187,5 +257,24 @@ fn action_of(part: &BatchItem) -> Action {
         (None, Some(json), _) => Action::Patch(bytes(json)),
         (None, None, Some(json)) => Action::Ops(bytes(json)),
         (None, None, None) => Action::Delete,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_write_has_content_and_every_counter() {
+        let intent =
+            |action: Action| Intent::new("c".parse().unwrap(), "k".parse().unwrap(), action);
+        let ops = |text: &'static str| intent(Action::Ops(text.into()));
+        for counters in [0, 40_000] {
+            let mut intents = vec![intent(Action::Delete)];
+            intents.resize(1 + counters, ops(r#"{"increment":{"n":1}}"#));
+            assert_eq!(first_write_len(&intents), 1 + counters);
+            intents.resize(9 + counters, ops(r#"{"put":{"a":1}}"#));
+            assert_eq!(first_write_len(&intents), 2 + counters);
+        }
     }
 }

@@ -15,6 +15,7 @@ use atoll_store::engine::Read;
 use atoll_store::query::{self, PageBounds, Slots};
 use atoll_store::{Catalog, StoreError, kinds, restore};
 
+use super::large_keys::{self, LOOKS_INCOMPLETE};
 use super::reverting::{self, Change, Newer, Shown};
 use super::scratch::Scratch;
 use super::writing_back::{KeyWrite, WritingBack};
@@ -367,6 +368,9 @@ impl Restore {
                 Box::pin(self.restore_text(past, collection, key, is_newer, writing)).await?;
                 continue;
             }
+            let is_large = large_keys::is_large(&key, &old);
+            let is_rewritten =
+                is_large && large_keys::is_rewritten(now.spec.data_type, &old, &live);
             self.data.merge(&then, &key, &mut old).await?;
             self.data.merge(&now, &key, &mut live).await?;
             let (old, live) = (Shown::of(&then, old), Shown::of(&now, live));
@@ -374,6 +378,14 @@ impl Restore {
                 continue;
             };
             let change = self.allowed(past, change, is_newer);
+            if change == Change::Keep
+                && is_rewritten
+                && let (Some(part), Some(whole)) = (&live, &old)
+                && part.may_be_part_of(whole)
+            {
+                writing.count(collection, &key, Err(LOOKS_INCOMPLETE.to_owned()));
+                continue;
+            }
             if change == Change::Keep || self.request.plan {
                 writing.count(collection, &key, Ok(change));
                 continue;
@@ -384,6 +396,7 @@ impl Restore {
                     key,
                     change,
                     intents,
+                    is_large,
                 }),
                 Err(error) => writing.count(collection, &key, Err(error.to_string())),
             }

@@ -39,6 +39,12 @@ pub(super) struct Newer {
 }
 
 impl Shown {
+    /// Whether it can be what the first writes of `whole` leave.
+    pub(super) fn may_be_part_of(&self, whole: &Shown) -> bool {
+        !self.is_soft_deleted
+            && (whole.is_soft_deleted || self.value.data.len() < whole.value.data.len())
+    }
+
     /// Of siblings, the one that last-writer-wins would show.
     pub(super) fn of(lens: &Lens<'_>, mut slots: Slots) -> Option<Shown> {
         let root = slots.first_mut().filter(|(path, _)| path.is_root());

@@ -10,11 +10,13 @@ use atoll_core::text::Change as TextChange;
 use atoll_core::{CollectionName, Key, VersionVector, view};
 use atoll_store::texts::Reader;
 
+use super::large_keys::LOOKS_INCOMPLETE;
 use super::restoring::{Past, Restore};
 use super::reverting::Change;
 use super::writing_back::{KeyWrite, WritingBack};
-use crate::yjs::{self, updates};
+use crate::yjs::{self, footprint, updates};
 use crate::{DataError, Text};
+use atoll_node_host::memory::MemoryError;
 use atoll_node_region::backup::jobs::Failure;
 
 /// A compaction between the read and the write fails the write's condition, so the text is read again.
@@ -34,6 +36,8 @@ struct Difference {
     is_edited: bool,
     /// Whether it has no content, as after a purge or a drop.
     is_erased: bool,
+    /// Whether it lacks content that a restore writes in parts.
+    is_incomplete: bool,
 }
 
 /// A text's content in the archive and now.
@@ -41,6 +45,8 @@ struct Contents {
     was: Bytes,
     is: Bytes,
     stored_bytes: u64,
+    /// The update that completes an incomplete text that nobody has edited.
+    missing: Option<Bytes>,
 }
 
 impl Restore {
@@ -77,11 +83,15 @@ impl Restore {
                 seen,
                 is_edited,
                 is_erased,
+                is_incomplete,
             } = match compared {
                 Ok(None) => return Ok(()),
                 Ok(Some(difference)) => difference,
                 Err(
-                    error @ (DataError::NotMerged | DataError::FunctionsBusy | DataError::Write(_)),
+                    error @ (DataError::NotMerged
+                    | DataError::FunctionsBusy
+                    | DataError::Write(_)
+                    | DataError::Memory(MemoryError::NodeTooSmall { .. })),
                 ) => {
                     writing.count(collection, &key, Err(error.to_string()));
                     return Ok(());
@@ -90,6 +100,10 @@ impl Restore {
             };
             let must_keep = is_newer || is_edited || (attempt > 0 && is_erased);
             let change = self.allowed(past, change, must_keep);
+            if change == Change::Keep && is_incomplete {
+                writing.count(collection, &key, Err(LOOKS_INCOMPLETE.to_owned()));
+                return Ok(());
+            }
             if change == Change::Keep || self.request.plan {
                 writing.count(collection, &key, Ok(change));
                 return Ok(());
@@ -105,6 +119,7 @@ impl Restore {
                 key: key.clone(),
                 change,
                 intents,
+                is_large: false,
             };
             let further = |action: Action| Intent {
                 precondition: Some(Precondition::Present),
@@ -126,7 +141,7 @@ fn difference(
     now: &Reader<'_>,
     began: &VersionVector,
 ) -> Result<Option<(Difference, Option<Contents>)>, DataError> {
-    let merged = |reader: &Reader<'_>| updates::merge(&reader.updates(reader.text.parts())?);
+    let mut is_incomplete = false;
     let (mut actions, mut is_erased, mut contents) = (Vec::new(), false, None);
     let change = match (then.text.is_present(), now.text.is_present()) {
         (false, false) => return Ok(None),
@@ -137,12 +152,26 @@ fn difference(
     if change == Change::Delete {
         actions.push(Action::Delete);
     } else {
-        let (was, is) = (merged(then)?, merged(now)?);
+        let archived = then.updates(then.text.parts())?;
+        footprint::reserve(now, &archived, footprint::MERGE)?;
+        let current = footprint::load(now, footprint::MERGE)?;
+        let (was, is) = (updates::merge(&archived)?, updates::merge(&current)?);
         is_erased = is == updates::EMPTY;
+        is_incomplete =
+            change == Change::Revert && needs_parts(&was) && !updates::covers(&current, &archived);
+        let missing = if is_incomplete && updates::covers(&archived, &current) {
+            Some(updates::difference(
+                &archived,
+                &updates::state_vector(&current)?,
+            )?)
+        } else {
+            None
+        };
         contents = Some(Contents {
             was,
             is,
             stored_bytes: now.text.bytes(),
+            missing,
         });
         actions.extend(
             now.text
@@ -157,6 +186,7 @@ fn difference(
         seen: view::fingerprint(&now.slots),
         is_edited: now.text.has_edits_outside(began),
         is_erased,
+        is_incomplete,
     };
     Ok(Some((difference, contents)))
 }
@@ -169,12 +199,13 @@ async fn with_update(
 ) -> Result<Option<Difference>, DataError> {
     let update = match difference.is_erased {
         true => Some(contents.was),
+        false if contents.missing.is_some() => contents.missing,
         false if contents.was == contents.is => None,
         false => text.data.revert_text(contents.was, contents.is).await?,
     };
     let added_bytes = update.as_ref().map_or(0, Bytes::len);
     // The ordinary limit would count the replaced content, which the next compaction removes.
-    yjs::parts::check_room(contents.stored_bytes, added_bytes)?;
+    yjs::parts::check_room(&text.data, contents.stored_bytes, added_bytes)?;
     if let Some(update) = update {
         difference.rest = text
             .data
@@ -185,9 +216,13 @@ async fn with_update(
     Ok((!difference.actions.is_empty()).then_some(difference))
 }
 
+fn needs_parts(update: &[u8]) -> bool {
+    update.len() > UPDATE_BYTES_MAX || yjs::parts::has_too_many_changes(update)
+}
+
 /// One or more updates that each fit a write.
 fn in_parts(update: Bytes) -> Result<Vec<Action>, Rejection> {
-    if update.len() <= UPDATE_BYTES_MAX && !yjs::parts::has_too_many_changes(&update) {
+    if !needs_parts(&update) {
         return Ok(vec![TextChange::Update(update).action()]);
     }
     let parts = yjs::parts::split(&update, yjs::parts::PART_BYTES)?;

@@ -35,6 +35,8 @@ pub(super) struct KeyWrite {
     pub(super) key: Key,
     pub(super) change: Change,
     pub(super) intents: Vec<Intent>,
+    /// See [`large_keys::is_large`].
+    pub(super) is_large: bool,
 }
 
 pub(super) struct WritingBack {

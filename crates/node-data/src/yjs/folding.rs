@@ -10,7 +10,7 @@ use atoll_core::intent::{Intent, Precondition, Rejection};
 use atoll_core::text::Fold;
 use atoll_core::{Timestamp, view};
 
-use super::updates;
+use super::{footprint, updates};
 use crate::{DataError, Text};
 
 /// A purge waits so often, and so long each time, until all regions have the delete.
@@ -79,8 +79,10 @@ async fn attempt(text: &Text, wanted: Option<Fold>) -> Result<u64, DataError> {
             };
             let parts = reader.updates(stored.folded_by(fold))?;
             let update = if fold == Fold::Whole {
+                footprint::reserve(reader, &parts, footprint::COMPACTION)?;
                 updates::whole(&parts, keeps_deleted)
             } else {
+                footprint::reserve(reader, &parts, footprint::MERGE)?;
                 updates::bundle(&parts)
             }?;
             // The text stays in its pieces until enough of it is deleted.

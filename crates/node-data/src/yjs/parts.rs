@@ -10,11 +10,13 @@ use atoll_core::intent::Rejection;
 use super::clocks::Clocks;
 use super::lib0::Malformed;
 use super::run::Run;
-use super::{decode, encode, folding, updates};
-use crate::{DataError, Text};
+use super::{decode, encode, folding, footprint, updates};
+use crate::{Data, DataError, Text};
 
 /// The size of the parts that imports and restores write.
 pub const PART_BYTES: usize = 8 << 20;
+/// What one region can add to a text, with the framing of parts.
+const REGION_BYTES: usize = 17 << 20;
 /// An upper bound for the encoding of a deleted range, and of a run without its parent and content.
 const FRAMING_BYTES: usize = 64;
 
@@ -25,7 +27,7 @@ const FRAMING_BYTES: usize = 64;
 pub fn split(update: &[u8], part_bytes: usize) -> Result<Vec<Vec<u8>>, Malformed> {
     let (mut runs, mut deleted) = (Vec::new(), Clocks::default());
     decode::update_within(update, u64::MAX, &mut deleted, |run| {
-        cut(run, part_bytes, &mut runs)
+        cut(run, part_bytes, &mut runs);
     })?;
     runs.sort_unstable_by_key(|run: &Run<'_>| run.id);
     deleted.settle();
@@ -59,22 +61,30 @@ pub async fn admit(text: &Text, part: Bytes) -> Result<Bytes, DataError> {
     // A failed compaction is logged, and the next one does its work.
     let _ = folding::fold(text, None).await;
     text.data.catch_up().await?;
+    let data = text.data.clone();
     let read = text.read(move |reader| {
-        let stored = reader.updates(reader.text.parts())?;
+        let mut stored = footprint::load(reader, footprint::CLOCKS)?;
         if updates::covers(&stored, std::slice::from_ref(&part)) {
             return Ok(Bytes::from_static(updates::EMPTY));
         }
-        check_room(reader.text.bytes(), part.len())?;
+        check_room(&data, reader.text.bytes(), part.len())?;
+        // This node must be able to read the result.
+        stored.push(part.clone());
+        footprint::reserve(reader, &stored, footprint::MERGE)?;
         Ok(part)
     });
     Ok(read.await?.0)
 }
 
-/// Rejects `more` bytes that would make even an oversized text too large.
-pub(crate) fn check_room(bytes: u64, more: usize) -> Result<(), Rejection> {
-    if bytes + more as u64 > TEXT_BYTES_MAX as u64 {
-        let problem = "the text would exceed the 272 MiB limit for imports and restores";
-        return Err(Rejection::TooLarge(problem.into()));
+/// Rejects `more` bytes that would make a text larger than concurrent writes in this store, or in four regions, can.
+pub(crate) fn check_room(data: &Data, bytes: u64, more: usize) -> Result<(), Rejection> {
+    let regions = data.node().catalog().regions.present().count();
+    let bytes_max = TEXT_BYTES_MAX.min(REGION_BYTES * regions.max(4));
+    if bytes + more as u64 > bytes_max as u64 {
+        return Err(Rejection::TooLarge(format!(
+            "the text would exceed this store's limit of {} MiB for imports and restores",
+            bytes_max >> 20
+        )));
     }
     Ok(())
 }

@@ -62,6 +62,14 @@ pub trait Read: Send + Sync {
         None
     }
 
+    /// Announces that the caller will hold this much memory in total, because it expands what it has read.
+    ///
+    /// # Errors
+    /// [`EngineError::OverBudget`] if the read is metered, and the memory is unavailable.
+    fn reserve_memory(&self, _bytes: usize) -> Result<(), EngineError> {
+        Ok(())
+    }
+
     /// Shows the pairs between `from` and `to` to `visit`, in key order or against it, until it breaks.
     ///
     /// `from` is always the lower end, also backward. One scan sees one instant. The slices live only

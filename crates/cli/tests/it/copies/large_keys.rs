@@ -138,3 +138,49 @@ async fn deleted_content_does_not_prevent_the_restore_of_a_text() {
     let text = store.ok("us GET c/keys/k?text=t").await;
     assert_eq!(text.as_str().map(str::len), Some(9 << 20));
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_partly_restored_key_fails_every_restore_until_it_is_complete() {
+    let bucket = Bucket::start("file").unwrap();
+    let backup = format!("backup: {{to: '{}'}}", bucket.url("crm"));
+    // Indexed fields are written in order, so the second write has the unique one.
+    let indexed: Vec<String> = (10..21).map(|n| format!("{{path: /f{n}}}")).collect();
+    let spec = format!(
+        "type: Document, fields: [{}, {{path: /f21, unique: true}}]",
+        indexed.join(", ")
+    );
+    let store = Store::start(&manifest(&backup, &[("c", spec.as_str())])).await;
+    let long = json!("x".repeat(900_000));
+    let fields = Value::from_iter((10..68).map(|n| (format!("f{n}"), long.clone())));
+    let line = json!({"key": "k", "value": fields});
+    let path = store.dev.directory.path().join("large.ndjson");
+    std::fs::write(&path, line.to_string()).unwrap();
+    store.atoll(&format!("import c {}", path.display()));
+    store
+        .play("settle\n atoll backup create good\n eu DELETE c/keys/k\n settle")
+        .await;
+    let rival = json!({"f21": long});
+    store
+        .play(&format!("eu PUT c/keys/rival {rival}\n settle"))
+        .await;
+    let restore = "restore --backup good --collection c --prefix k --mode";
+    for (mode, expected) in [
+        ("AsOf", "is only partly restored"),
+        ("Missing", "may be only partly restored"),
+    ] {
+        let arguments: Vec<&str> = restore.split(' ').chain([mode]).collect();
+        let output = store.dev.run(&arguments);
+        let report = String::from_utf8_lossy(&output.stdout);
+        assert!(
+            !output.status.success() && report.contains(expected),
+            "{output:?}"
+        );
+    }
+    store
+        .play(&format!(
+            "eu DELETE c/keys/rival\n settle\n atoll {restore} AsOf\n settle"
+        ))
+        .await;
+    let exported: Value = serde_json::from_str(&store.atoll("export c")).unwrap();
+    assert!(exported == line, "the key is still incomplete");
+}

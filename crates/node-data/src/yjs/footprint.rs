@@ -1,0 +1,61 @@
+//! Reserves the memory to process a text. A change of a few bytes takes hundreds when it is decoded.
+
+use bytes::Bytes;
+
+use atoll_store::texts::Reader;
+
+use super::clocks::Clocks;
+use super::decode;
+use super::updates::SMALL_BYTES;
+use crate::DataError;
+use crate::metered::VALUE_COPIES;
+
+/// What an operation holds at its peak, for each run and each deleted range.
+#[derive(Clone, Copy)]
+pub struct Footprint {
+    run_bytes: usize,
+    range_bytes: usize,
+}
+
+/// Finding the clocks of updates, for a state vector or a comparison.
+pub const CLOCKS: Footprint = Footprint {
+    run_bytes: 64,
+    range_bytes: 64,
+};
+/// Merging holds each run twice.
+pub const MERGE: Footprint = Footprint {
+    run_bytes: 256,
+    range_bytes: 64,
+};
+/// Compaction holds each run three times, and a deleted range can add two runs.
+pub(super) const COMPACTION: Footprint = Footprint {
+    run_bytes: 384,
+    range_bytes: 768,
+};
+
+/// All updates of a text, with the memory to process them.
+pub fn load(reader: &Reader<'_>, footprint: Footprint) -> Result<Vec<Bytes>, DataError> {
+    let updates = reader.updates(reader.text.parts())?;
+    reserve(reader, &updates, footprint)?;
+    Ok(updates)
+}
+
+/// Reserves memory until the read ends. Fails if the node is busy or too small.
+pub fn reserve(
+    reader: &Reader<'_>,
+    updates: &[Bytes],
+    footprint: Footprint,
+) -> Result<(), DataError> {
+    let encoded_bytes: usize = updates.iter().map(Bytes::len).sum();
+    if encoded_bytes <= SMALL_BYTES {
+        return Ok(());
+    }
+    let mut bytes = VALUE_COPIES * encoded_bytes;
+    for update in updates {
+        let mut deleted = Clocks::default();
+        // The caller's own decoding stops at the same error.
+        let _ = decode::update(update, &mut deleted, |_| bytes += footprint.run_bytes);
+        bytes += deleted.0.len() * footprint.range_bytes;
+    }
+    Ok(reader.reserve_memory(bytes)?)
+}
