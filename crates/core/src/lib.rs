@@ -64,7 +64,6 @@ pub mod selector;
 pub mod slot;
 pub mod state;
 pub mod sweep;
-pub mod switch;
 pub mod text;
 pub mod token;
 pub mod topology;

@@ -29,9 +29,6 @@ impl<'a> Prefetched<'a> {
         roots: impl Iterator<Item = SlotName>,
     ) -> Self {
         let (mut slots, mut keys) = (BTreeMap::new(), Vec::<Vec<u8>>::new());
-        if atoll_core::switch::is_off("multi-get") {
-            return Prefetched { read, slots };
-        }
         for root in roots.take(KEYS_MAX) {
             let Some(spec) = catalog.collections.get(&root.collection) else {
                 continue;

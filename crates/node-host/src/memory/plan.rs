@@ -102,9 +102,6 @@ impl Plan {
 
     /// The record cache's part of `cache_bytes`. The block cache keeps most, because every miss needs its indexes and filters.
     pub fn record_cache_bytes(&self) -> usize {
-        if atoll_core::switch::is_off("record-cache") {
-            return 0;
-        }
         self.cache_bytes / 3
     }
 

@@ -140,10 +140,7 @@ impl Batch {
                 let room = out.len() + 16;
                 replies.push(out.split().freeze());
                 // A pipeline's replies tend to be alike, so the next ones can share an allocation.
-                if out.capacity() < room
-                    && room <= 1 << 10
-                    && !crate::switch::is_off("reply-buffers")
-                {
+                if out.capacity() < room && room <= 1 << 10 {
                     out.reserve(room * (self.calls.len() - replies.len()).min(16));
                 }
             }

@@ -123,11 +123,7 @@ fn one_line(out: &mut BytesMut, sign: u8, text: &str) {
 fn bulk(out: &mut BytesMut, bytes: &[u8]) {
     out.reserve(bytes.len() + 16);
     out.put_u8(b'$');
-    if crate::switch::is_off("reply-buffers") {
-        write!(out, "{}", bytes.len()).expect("the buffer grows");
-    } else {
-        digits(out, bytes.len());
-    }
+    digits(out, bytes.len());
     out.put_slice(b"\r\n");
     out.put_slice(bytes);
     out.put_slice(b"\r\n");

@@ -58,14 +58,7 @@ impl Memory {
     pub fn new(cache_bytes: usize, buffer_bytes: usize) -> Self {
         Self {
             // Lookups take no lock. Zero lets the table adapt to the size of the blocks.
-            cache: if atoll_core::switch::is_off("clock-cache") {
-                let mut cache = rocksdb::LruCacheOptions::default();
-                cache.set_capacity(cache_bytes);
-                cache.set_num_shard_bits(if cache_bytes < 1 << 30 { 3 } else { 6 });
-                Cache::new_lru_cache_opts(&cache)
-            } else {
-                Cache::new_hyper_clock_cache(cache_bytes, 0)
-            },
+            cache: Cache::new_hyper_clock_cache(cache_bytes, 0),
             // No stalls: one engine's writers would wait for another's flush. A family's own bound stalls them.
             buffers: WriteBufferManager::new_write_buffer_manager(buffer_bytes, false),
             buffer_bytes,
@@ -232,9 +225,7 @@ fn of_family(settings: &Settings, family: Family) -> Options {
         // Each buffer can exceed its size by a whole value.
         options.set_max_write_buffer_number(2);
     }
-    if let Some(bytes) = insert_hint_prefix_bytes(family)
-        && !atoll_core::switch::is_off("insert-hints")
-    {
+    if let Some(bytes) = insert_hint_prefix_bytes(family) {
         let hint = format!("memtable_insert_with_hint_prefix_extractor=capped:{bytes}");
         options = options
             .get_options_from_string(hint.as_str())
