@@ -161,11 +161,7 @@ impl Region {
             applied,
             catalog: Arc::new(catalog),
             is_alone: true,
-            inline_history_max: if *crate::records::switches::INLINE_HISTORY {
-                inline_history::BYTES_MAX
-            } else {
-                0
-            },
+            inline_history_max: inline_history::BYTES_MAX,
             limits: Limits::DEFAULT,
             bulk_deletes_min: BULK_DELETES_MIN,
         }))

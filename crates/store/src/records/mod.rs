@@ -35,7 +35,6 @@ mod rules;
 pub mod slot;
 pub mod slot_key;
 pub mod superseded;
-pub(crate) mod switches;
 pub mod topology;
 pub(crate) mod twins;
 pub mod unlogged;

@@ -465,7 +465,7 @@ impl Work<'_> {
         self.next.time = self.next.time.max(entry.time);
         self.next.arrival += 1;
         self.log_index.add(entry.dot, self.next.arrival);
-        if self.catalog.level < Level::LOG_RUNS || !*crate::records::switches::LOG_RUNS {
+        if self.catalog.level < Level::LOG_RUNS {
             self.log_index.end_run();
         }
         unlogged::note_repairs(&entry, &mut self.direct);
