@@ -137,12 +137,7 @@ impl Batch {
         if draft.finds_unchanged(&self.watched)? {
             for call in &self.calls {
                 draft.run(call)?.encode(self.protocol, &mut out);
-                let room = out.len() + 16;
                 replies.push(out.split().freeze());
-                // A pipeline's replies tend to be alike, so the next ones can share an allocation.
-                if out.capacity() < room && room <= 1 << 10 {
-                    out.reserve(room * (self.calls.len() - replies.len()).min(16));
-                }
             }
         }
         Ok(replies)

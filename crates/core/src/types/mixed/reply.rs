@@ -122,19 +122,9 @@ fn one_line(out: &mut BytesMut, sign: u8, text: &str) {
 
 fn bulk(out: &mut BytesMut, bytes: &[u8]) {
     out.reserve(bytes.len() + 16);
-    out.put_u8(b'$');
-    digits(out, bytes.len());
-    out.put_slice(b"\r\n");
+    line(out, b'$', bytes.len());
     out.put_slice(bytes);
     out.put_slice(b"\r\n");
-}
-
-/// Avoids the overhead of `write!` for the most common reply.
-fn digits(out: &mut BytesMut, number: usize) {
-    if number >= 10 {
-        digits(out, number / 10);
-    }
-    out.put_u8(b"0123456789"[number % 10]);
 }
 
 impl From<Bytes> for Reply {
