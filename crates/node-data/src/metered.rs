@@ -171,13 +171,6 @@ impl Read for Metered<'_> {
         self.1.charge_value(self.0.get(family, key)?)
     }
 
-    fn prefetch(&self, family: Family, keys: &[Vec<u8>]) -> Option<Vec<Option<Bytes>>> {
-        let values = self.0.prefetch(family, keys)?.into_iter();
-        values
-            .map(|value| self.1.charge_value(value).ok())
-            .collect()
-    }
-
     fn get_uncached(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         self.1.charge_value(self.0.get_uncached(family, key)?)
     }

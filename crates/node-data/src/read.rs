@@ -3,13 +3,11 @@
 use std::sync::Arc;
 
 use atoll_core::permission::Verb;
-use atoll_core::state::SlotName;
 use atoll_core::view::Lens;
 use atoll_core::{CollectionName, Key, VersionVector, expiry};
 use atoll_node_region::state_rpc::comparing::Range;
 use atoll_store::engine::Read;
 use atoll_store::kinds;
-use atoll_store::prefetch::Prefetched;
 use atoll_store::query::{self, Slots};
 use atoll_store::records::slot_key;
 use atoll_store::{Catalog, StoreError};
@@ -210,10 +208,6 @@ impl Data {
         let (count, data) = (keys.len(), self.clone());
         let is_replaying = self.is_replaying();
         let read_all = move |read: &dyn Read| {
-            let roots = keys
-                .iter()
-                .map(|(collection, key)| SlotName::root(collection, key));
-            let read: &dyn Read = &Prefetched::new(read, &catalog, roots);
             let (mut items, mut bytes) = (Vec::with_capacity(keys.len()), 0);
             for (collection, key) in &keys {
                 let Some(lens) = catalog.lens(collection) else {

@@ -51,10 +51,6 @@ impl<E: Deref<Target: Read> + Send + Sync> Read for Guarded<E> {
         self.health.call(|| self.engine.get(family, key))
     }
 
-    fn prefetch(&self, family: Family, keys: &[Vec<u8>]) -> Option<Vec<Option<Bytes>>> {
-        self.health.call(|| self.engine.prefetch(family, keys))
-    }
-
     fn get_uncached(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         self.health.call(|| self.engine.get_uncached(family, key))
     }

@@ -15,7 +15,6 @@ use atoll_core::member::RolledBack;
 use atoll_core::merge::Merged;
 use atoll_core::resolver::Resolver;
 use atoll_core::rights::Transfer;
-use atoll_core::state::SlotName;
 use atoll_core::wire::{self, EntryFrame, pb};
 use atoll_core::{
     CollectionSpec, DeclaredTopology, IdempotencyKey, Level, MemberChange, ReplicaId, Timestamp,
@@ -256,17 +255,6 @@ impl Command {
 
     pub(crate) fn declares_rules(&self) -> bool {
         matches!(self, Command::Configure { collections } if collections.iter().any(|spec| !spec.rules.is_empty() || spec.data_type.has_key_index()))
-    }
-
-    /// The keys that its local writes name.
-    pub(crate) fn requested_roots(&self) -> impl Iterator<Item = SlotName> {
-        let requests: &[Request] = if let Command::Write { requests, .. } = self {
-            requests
-        } else {
-            &[]
-        };
-        let intents = requests.iter().flat_map(|request| &request.intents);
-        intents.map(|intent| SlotName::root(&intent.collection, &intent.key))
     }
 
     /// How many entries with data it may add.

@@ -4,7 +4,6 @@ mod mixed;
 mod revisions;
 mod texts;
 
-use atoll_core::state::SlotName;
 use atoll_core::view::Lens;
 use atoll_core::{
     CollectionName, DataType, Entry, Key, Operation, UpdateDelete, VersionVector, types,
@@ -61,18 +60,6 @@ pub trait Kind {
         bounds: &PageBounds,
     ) -> Result<Page, StoreError> {
         query::page_of_slots(read, lens, bounds, None)
-    }
-
-    /// Visits the slots that reading or writing a key usually looks up. A key that is scanned has none.
-    fn first_lookups(
-        &self,
-        data_type: DataType,
-        root: &SlotName,
-        visit: &mut dyn FnMut(&SlotName),
-    ) {
-        if data_type.is_one_slot() {
-            visit(root);
-        }
     }
 
     /// Whether a reader may have seen a slot that was removed without a tombstone.

@@ -32,7 +32,6 @@ pub mod lookup;
 pub mod mixed;
 mod part;
 pub mod placement;
-pub mod prefetch;
 pub mod query;
 pub mod raft_log;
 pub mod records;

@@ -17,7 +17,6 @@ use crate::catalog::{Catalog, by_name};
 use crate::command::{Command, Upkeep};
 use crate::engine::{Batch, Budgeted, Engine, EngineError, Family, Read};
 use crate::error::StoreError;
-use crate::prefetch::Prefetched;
 use crate::records::applied::{self, Applied};
 use crate::records::arrival;
 use crate::records::identity::{self, Identity};
@@ -329,11 +328,7 @@ impl Region {
         raft: Bytes,
         abandon: Abandon,
     ) -> Result<Prepared, StoreError> {
-        let roots = commands
-            .iter()
-            .flat_map(|command| command.borrow().requested_roots());
-        let read = Prefetched::new(read, &self.catalog, roots);
-        let mut work = Work::new(self, &read);
+        let mut work = Work::new(self, read);
         if abandon == Abandon::OnLargeRepliesOrSpill {
             work.tx.limit(self.limits, None);
         }

@@ -65,11 +65,6 @@ impl Read for Budgeted<'_> {
         self.pay_for(self.read.get(family, key)?)
     }
 
-    fn prefetch(&self, family: Family, keys: &[Vec<u8>]) -> Option<Vec<Option<Bytes>>> {
-        let values = self.read.prefetch(family, keys)?.into_iter();
-        values.map(|value| self.pay_for(value).ok()).collect()
-    }
-
     fn get_uncached(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         self.pay_for(self.read.get_uncached(family, key)?)
     }

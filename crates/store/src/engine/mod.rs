@@ -56,12 +56,6 @@ pub trait Read: Send + Sync {
         self.get(family, key)
     }
 
-    /// The values of a few keys, in their order. `None` tells the caller to use [`Read::get`]: because that is as fast, because a
-    /// value is large, or to learn of an error.
-    fn prefetch(&self, _family: Family, _keys: &[Vec<u8>]) -> Option<Vec<Option<Bytes>>> {
-        None
-    }
-
     /// Announces that the caller will hold this much memory in total, because it expands what it has read.
     ///
     /// # Errors

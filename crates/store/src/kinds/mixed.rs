@@ -1,9 +1,7 @@
 //! A write that leaves a Mixed key empty says so at its root, so nobody has to read what is left.
 
-use atoll_core::state::SlotName;
-use atoll_core::types::mixed;
+use atoll_core::Operation;
 use atoll_core::view::Lens;
-use atoll_core::{DataType, Operation};
 
 use super::{Keys, Kind};
 use crate::StoreError;
@@ -12,11 +10,6 @@ use crate::engine::Read;
 pub(super) struct Mixed;
 
 impl Kind for Mixed {
-    fn first_lookups(&self, _: DataType, root: &SlotName, visit: &mut dyn FnMut(&SlotName)) {
-        visit(&root.at(mixed::Kind::String.path(b"")));
-        visit(root);
-    }
-
     fn deletes_key(
         &self,
         read: &dyn Read,

@@ -115,9 +115,7 @@ impl Kind {
         }
     }
 
-    /// The path of the element with this ID.
-    #[must_use]
-    pub fn path(self, id: &[u8]) -> Path {
+    pub(super) fn path(self, id: &[u8]) -> Path {
         match self {
             Kind::String => Path::from_static(&[SIGN, b'0', 0, 1]),
             _ => Path::root().child(&[&[SIGN, b'0' + self as u8], id].concat()),

@@ -56,10 +56,6 @@ impl Read for Cached {
         self.current().get(family, key)
     }
 
-    fn prefetch(&self, family: Family, keys: &[Vec<u8>]) -> Option<Vec<Option<Bytes>>> {
-        self.current().prefetch(family, keys)
-    }
-
     fn get_uncached(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         self.engine.get_uncached(family, key)
     }
@@ -245,19 +241,6 @@ impl Read for View<'_> {
         self.table
             .fill_record(self.version, family, key, value.as_ref());
         Ok(value)
-    }
-
-    fn prefetch(&self, family: Family, keys: &[Vec<u8>]) -> Option<Vec<Option<Bytes>>> {
-        let is_cached = |key: &Vec<u8>| self.table.record(self.version, family, key).is_some();
-        if keys.iter().any(is_cached) {
-            return None;
-        }
-        let values = self.stored.prefetch(family, keys)?;
-        for (key, value) in keys.iter().zip(&values) {
-            self.table
-                .fill_record(self.version, family, key, value.as_ref());
-        }
-        Some(values)
     }
 
     fn get_uncached(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {

@@ -198,14 +198,6 @@ impl Read for RocksEngine {
         self.get_committed(family, key, &self.default_read)
     }
 
-    fn prefetch(&self, family: Family, keys: &[Vec<u8>]) -> Option<Vec<Option<Bytes>>> {
-        let previous = self.previous();
-        if previous.is_some() {
-            return None;
-        }
-        multi_get(&self.database, family, keys, &self.default_read)
-    }
-
     fn get_uncached(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         self.get_committed(family, key, &options::uncached())
     }
@@ -469,10 +461,6 @@ impl Read for View<'_> {
         get(&self.snapshot.engine.database, family, key, &self.options)
     }
 
-    fn prefetch(&self, family: Family, keys: &[Vec<u8>]) -> Option<Vec<Option<Bytes>>> {
-        multi_get(&self.snapshot.engine.database, family, keys, &self.options)
-    }
-
     fn get_uncached(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         get(
             &self.snapshot.engine.database,
@@ -539,23 +527,6 @@ fn get(
         Ok(found) => Ok(found.map(|value| Bytes::copy_from_slice(&value))),
         Err(error) => Err(engine_error(database.path(), "read", error)),
     }
-}
-
-fn multi_get(
-    database: &Database,
-    family: Family,
-    keys: &[Vec<u8>],
-    options: &ReadOptions,
-) -> Option<Vec<Option<Bytes>>> {
-    const VALUE_BYTES_MAX: usize = 4 << 10;
-    let mut values = Vec::with_capacity(keys.len());
-    for found in database.batched_multi_get_cf_opt(handle(database, family), keys, false, options) {
-        match found.ok()? {
-            Some(value) if value.len() > VALUE_BYTES_MAX => return None,
-            value => values.push(value.as_deref().map(Bytes::copy_from_slice)),
-        }
-    }
-    Some(values)
 }
 
 fn scan(
