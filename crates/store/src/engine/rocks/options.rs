@@ -2,8 +2,8 @@
 
 use rocksdb::{
     BlockBasedIndexType, BlockBasedOptions, Cache, ColumnFamilyDescriptor, DBCompressionType,
-    DBRecoveryMode, DEFAULT_COLUMN_FAMILY_NAME, DataBlockIndexType, LogLevel, Options, ReadOptions,
-    WriteBufferManager, WriteOptions,
+    DBRecoveryMode, DEFAULT_COLUMN_FAMILY_NAME, DataBlockIndexType, LogLevel, LruCacheOptions,
+    Options, ReadOptions, WriteBufferManager, WriteOptions,
 };
 
 use super::super::Family;
@@ -56,9 +56,12 @@ impl Memory {
     /// The second is where flushes begin, so a flush in progress comes on top.
     #[must_use]
     pub fn new(cache_bytes: usize, buffer_bytes: usize) -> Self {
+        let mut cache = LruCacheOptions::default();
+        cache.set_capacity(cache_bytes);
+        // Of a small cache, each of RocksDB's 64 shards would hold no long value.
+        cache.set_num_shard_bits(if cache_bytes < 1 << 30 { 3 } else { 6 });
         Self {
-            // Lookups take no lock. Zero lets the table adapt to the size of the blocks.
-            cache: Cache::new_hyper_clock_cache(cache_bytes, 0),
+            cache: Cache::new_lru_cache_opts(&cache),
             // No stalls: one engine's writers would wait for another's flush. A family's own bound stalls them.
             buffers: WriteBufferManager::new_write_buffer_manager(buffer_bytes, false),
             buffer_bytes,
