@@ -248,7 +248,6 @@ impl Keys {
     pub(super) fn into_batch(self, batch: &mut Batch) {
         let mut changed: Vec<_> = self.0.into_iter().collect();
         changed.retain(|(_, cached)| cached.now != cached.stored);
-        changed.sort_unstable_by(|a, b| a.0.cmp(&b.0));
         for (key, CachedKey { stored, now }) in changed {
             let place = idempotency::key(&key);
             if now.0.is_empty() {

@@ -228,12 +228,6 @@ fn of_family(settings: &Settings, family: Family) -> Options {
         // Each buffer can exceed its size by a whole value.
         options.set_max_write_buffer_number(2);
     }
-    if let Some(bytes) = insert_hint_prefix_bytes(family) {
-        let hint = format!("memtable_insert_with_hint_prefix_extractor=capped:{bytes}");
-        options = options
-            .get_options_from_string(hint.as_str())
-            .expect("RocksDB knows the option");
-    }
     // The crate has no setters for these.
     let more = match family {
         // A long value gets a block of its own, so its neighbours are read without it.
@@ -250,20 +244,6 @@ fn of_family(settings: &Settings, family: Family) -> Options {
     options
         .get_options_from_string(more)
         .expect("RocksDB knows the option")
-}
-
-/// An insert searches from the previous insert with the same prefix. Each distinct prefix takes memory, so there must be few.
-fn insert_hint_prefix_bytes(family: Family) -> Option<usize> {
-    match family {
-        // One sequence for each replica ID.
-        Family::Log => Some(8),
-        // One for each kind of record, such as `once/t` or `expiry`.
-        Family::Meta => Some(6),
-        // Apply writes these in key order.
-        Family::State | Family::History => Some(1),
-        // RocksDB recognises a single sequence without a hint.
-        Family::Raft | Family::Arrival | Family::Ledger => None,
-    }
 }
 
 fn table(settings: &Settings, family: Family) -> BlockBasedOptions {
