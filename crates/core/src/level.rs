@@ -95,8 +95,6 @@ impl Level {
     pub const BULK_DELETES: Level = Level::TENTH;
     /// A PATCH can append to a Mixed key.
     pub const MIXED_APPENDS: Level = Level::TENTH;
-    /// One record of the log's index covers consecutive entries of a command.
-    pub const LOG_RUNS: Level = Level::TENTH;
     /// Documents have the operation `merge`.
     pub const DOCUMENT_MERGES: Level = Level::TENTH;
     /// In a batch, a delete has the home of a write to its key that directly precedes it.

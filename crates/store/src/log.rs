@@ -85,9 +85,9 @@ pub fn start_for(read: &dyn Read, vector: &VersionVector) -> Result<u64, StoreEr
         let first = Dot::new(replica, vector.get(replica) + 1);
         // Returned dots have gaps. The entries that carry them have none.
         if first.seq <= seq
-            && let Some(index) = log_index::find(read, first)?
+            && let Some(index) = read.get(Family::Log, &log_index::key(first))?
         {
-            start = start.min(index);
+            start = start.min(log_index::decode(&index)?);
         }
     }
     Ok(start)

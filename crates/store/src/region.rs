@@ -84,7 +84,6 @@ struct Work<'a> {
     read: &'a dyn Read,
     /// Changes past the transaction. They are written before its own.
     direct: Batch,
-    log_index: crate::records::log_index::Runs,
     next: Applied,
     catalog: Arc<Catalog>,
     retained: Arc<Retained>,
@@ -349,7 +348,6 @@ impl Region {
             let outcome = work.apply(command.borrow())?;
             work.tx
                 .prune(&work.next.stable, work.truncates().then_some(first_arrival))?;
-            work.log_index.end_run();
             work.group.outcomes.push(outcome);
         }
         work.count_fresh_rows()?;
@@ -359,7 +357,6 @@ impl Region {
             catalog,
             mut group,
             direct,
-            mut log_index,
             retained,
             recovery,
             ..
@@ -382,7 +379,6 @@ impl Region {
         for new in &group.arrivals {
             arrival::write(new, &mut batch);
         }
-        log_index.write(&mut batch);
         batch.put(Family::Meta, applied::KEY, &applied::encode(&next));
         if !Arc::ptr_eq(&catalog, &self.catalog) {
             catalog.write(&self.catalog, &mut batch);
@@ -411,7 +407,6 @@ impl<'a> Work<'a> {
             tx: Transaction::new(read, 0),
             read,
             direct: Batch::new(),
-            log_index: Default::default(),
             retained: Arc::clone(&region.retained),
             recovery: Arc::clone(&region.recovery),
             next: region.applied.clone(),

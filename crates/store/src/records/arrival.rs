@@ -38,12 +38,17 @@ pub fn encode(arrival: &Arrival) -> Vec<u8> {
     [&header(arrival)[..], &arrival.frame].concat()
 }
 
-/// Adds an entry to the log. [`log_index::Runs`] writes its index.
+/// Adds an entry to the log and to the log's index.
 pub(crate) fn write(new: &Arrival, batch: &mut Batch) {
     batch.put_parts(
         Family::Arrival,
         &key(new.index),
         &[&header(new), &new.frame],
+    );
+    batch.put(
+        Family::Log,
+        &log_index::key(new.dot),
+        &log_index::encode(new.index),
     );
 }
 
@@ -91,10 +96,10 @@ pub fn decode(key: &[u8], value: &Bytes) -> Result<Arrival, BadRecord> {
 /// # Errors
 /// When the log cannot be read.
 pub fn read(read: &dyn Read, dot: Dot) -> Result<Option<Arrival>, StoreError> {
-    let Some(index) = log_index::find(read, dot)? else {
+    let Some(index) = read.get(Family::Log, &log_index::key(dot))? else {
         return Ok(None);
     };
-    let key = key(index);
+    let key = key(log_index::decode(&index)?);
     let bytes = read.get(Family::Arrival, &key)?;
     Ok(bytes.map(|bytes| decode(&key, &bytes)).transpose()?)
 }

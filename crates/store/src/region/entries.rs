@@ -455,7 +455,6 @@ impl Work<'_> {
             self.tx.forget_entry(returned.unwrap_or(spilled.dot));
             self.entry_bytes -= spilled.frame.len();
         }
-        self.log_index.write(&mut batch);
         self.tx.write_encoded(batch)
     }
 
@@ -464,10 +463,6 @@ impl Work<'_> {
         self.next.vector.raise(entry.dot);
         self.next.time = self.next.time.max(entry.time);
         self.next.arrival += 1;
-        self.log_index.add(entry.dot, self.next.arrival);
-        if self.catalog.level < Level::LOG_RUNS {
-            self.log_index.end_run();
-        }
         unlogged::note_repairs(&entry, &mut self.direct);
         // The carrier of a fork returns its own dot, which is already indexed.
         if let Some(returned) = entry.returns.filter(|old| old.dot != entry.dot) {

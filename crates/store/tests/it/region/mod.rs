@@ -34,7 +34,6 @@ mod level_nine;
 mod levels;
 mod lifetimes;
 mod log;
-mod log_runs;
 mod members;
 mod mixed;
 mod pages;
