@@ -212,11 +212,10 @@ fn clear<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
         let is_new = previous.as_ref() != Some(&field);
         match (kind, depth) {
             // Earlier levels fix another order of a field's writes.
+            _ if keyed.entry.level < Level::BULK_DELETES && !is_new => {}
             _ if keyed.entry.level < Level::BULK_DELETES => {
-                if is_new {
-                    remove(keyed, &name, false, &mut writes)?;
-                    previous = Some(field.clone());
-                }
+                remove(keyed, &name, false, &mut writes)?;
+                previous = Some(field.clone());
             }
             (Some(FieldKind::Register), 2) if keyed.sees_live(&slot) => {
                 writes.push(keyed.assign(path, &slot, Content::Tombstone));
