@@ -136,7 +136,8 @@ impl Row {
         }
     }
 
-    fn bytes(&self) -> usize {
+    /// The size of its values.
+    pub fn bytes(&self) -> usize {
         match self {
             Row::Versions(row) => {
                 let plans = row.contest.iter().flat_map(|contest| &contest.plan);
@@ -464,6 +465,7 @@ impl Data {
                 |_, page, vector| Ok((page, vector)),
             )
             .await?;
+        let _memory = self.hold_loaded(rows.iter().map(Row::bytes).sum())?;
         for row in &mut rows {
             self.ask_function(&catalog, row).await?;
         }

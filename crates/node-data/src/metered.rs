@@ -48,6 +48,12 @@ impl Retains {
 }
 
 impl Data {
+    /// Reserves what a read has loaded, and its rendered form, while the read waits for a later step such as a merge function.
+    pub(crate) fn hold_loaded(&self, bytes: usize) -> Result<Reservation, DataError> {
+        let counted = (2 * bytes).saturating_sub(STEP_BYTES);
+        Ok(self.memory().admit_now(Pool::Clients, counted)?)
+    }
+
     /// What `show` makes of the result of `read` on one snapshot. Both run off the threads that serve requests.
     pub(crate) async fn long_read<R, T: Send + 'static>(
         &self,

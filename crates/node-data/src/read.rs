@@ -106,6 +106,7 @@ impl Data {
             root.reveal();
         }
         let catalog = self.node().catalog();
+        let _memory = self.hold_loaded(query::size_of(&slots))?;
         let failure = self
             .merge(&lens(&catalog, &collection)?, &key, &mut slots)
             .await?;
@@ -184,6 +185,7 @@ impl Data {
         let (mut all, vector) = self
             .read_all(Arc::clone(&catalog), keys.clone(), bytes_max, stored)
             .await?;
+        let _memory = self.hold_loaded(all.iter().map(query::size_of).sum())?;
         for ((collection, key), slots) in keys.iter().zip(&mut all) {
             Box::pin(self.merge(&lens(&catalog, collection)?, key, slots)).await?;
         }

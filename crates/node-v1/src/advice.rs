@@ -37,6 +37,7 @@ pub(super) async fn get(http: V1, request: Request) -> Answer {
         &Head::read(http.node().identity().store, &parts.headers)?,
     )
     .await?;
+    let _turn = http.0.advising.acquire().await;
     let declared = http.node().catalog();
     let mut tallies = BTreeMap::from_iter(
         declared

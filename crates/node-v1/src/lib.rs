@@ -89,6 +89,10 @@ struct Shared {
     declaring: Semaphore,
     /// One permit. A comparison holds a chunk from every node, and a chunk can contain a value of the largest size.
     comparing: Semaphore,
+    /// One permit. Advice holds a page of the ledger between its reads.
+    advising: Semaphore,
+    /// A request holds several copies of a conflict's values between its reads, so few requests may have large ones.
+    large_conflicts: Arc<Semaphore>,
     documents: CouchDocuments,
     partitions: partitions::Isolated,
 }
@@ -103,6 +107,8 @@ impl V1 {
                 last_read,
                 declaring,
                 comparing: Semaphore::new(1),
+                advising: Semaphore::new(1),
+                large_conflicts: Arc::new(Semaphore::new(2)),
                 documents,
                 partitions: partitions::Isolated::default(),
             }),

@@ -35,7 +35,7 @@ pub(crate) async fn get(http: V1, Path(id): Path<String>, request: Request) -> A
     }
     // Read first, so that its tag never covers a write that the question has not seen.
     let recorded = Standing::read(&http, &id, Scope::Recorded).await?;
-    let standing = Standing::read(&http, &id, Scope::Current).await?;
+    let standing = Standing::reread(&http, &id, Scope::Current).await?;
     let mut detail = ConflictDetail::from(standing.question());
     if let Row::Versions(row) = &standing.row {
         detail.resolution = resolution(&http, row).await?;

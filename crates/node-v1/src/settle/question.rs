@@ -1,11 +1,15 @@
 //! What stands in the place of a ledger's row now.
 
+use std::sync::Arc;
+
+use tokio::sync::OwnedSemaphorePermit;
+
 use atoll_api::http::{Conflict, Question, RawJson, Reason};
 use atoll_api::merge::{self, Json, Merged};
 use atoll_core::expiry::{self, Expiry};
 use atoll_core::intent::{Action, Intent, Precondition};
-use atoll_core::{CollectionName, Content, Key, types, view};
-use atoll_node_data::{Found, Row, Versions, Wanted};
+use atoll_core::{CollectionName, Content, Key, depth, types, view};
+use atoll_node_data::{Data, Found, Row, Versions, Wanted};
 use atoll_node_http::Refused;
 
 use super::target::{self, SlotState, Target};
@@ -14,6 +18,8 @@ use crate::{V1, conflicts, ledger_row};
 
 /// Starts the tags of [`Scope::Recorded`]. Other tags are hexadecimal.
 pub(super) const RECORDED: &str = "r";
+/// A conflict with more bytes of values waits for its turn.
+const LARGE_BYTES: usize = 256 << 10;
 
 /// Which versions there are to choose from.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -30,6 +36,8 @@ pub(super) struct Standing {
     pub(super) shown: Conflict,
     /// Of a row of versions that still disagree.
     pub(super) contest: Option<Contest>,
+    data: Data,
+    _turn: Option<OwnedSemaphorePermit>,
 }
 
 pub(super) struct Contest {
@@ -78,17 +86,42 @@ pub(super) async fn read_key<T: Send + 'static>(
         .await?)
 }
 
+async fn read_row(http: &V1, id: &str) -> Result<Row, Refused> {
+    let id =
+        conflicts::id(id).ok_or_else(|| invalid("a conflict id must be 32 hexadecimal digits"))?;
+    let gone = || {
+        Refused::new(
+            Reason::NotFound,
+            "the conflict does not exist, or has already been resolved",
+        )
+    };
+    http.data().conflict(id).await?.0.ok_or_else(gone)
+}
+
 impl Standing {
     pub(super) async fn read(http: &V1, id: &str, scope: Scope) -> Result<Standing, Refused> {
-        let id = conflicts::id(id)
-            .ok_or_else(|| invalid("a conflict id must be 32 hexadecimal digits"))?;
-        let gone = || {
-            Refused::new(
-                Reason::NotFound,
-                "the conflict does not exist, or has already been resolved",
-            )
-        };
-        let row = http.data().conflict(id).await?.0.ok_or_else(gone)?;
+        let row = read_row(http, id).await?;
+        if row.bytes() <= LARGE_BYTES {
+            return Standing::of(http, row, scope, None).await;
+        }
+        drop(row);
+        let turn = Arc::clone(&http.0.large_conflicts).acquire_owned().await;
+        let row = read_row(http, id).await?;
+        Standing::of(http, row, scope, turn.ok()).await
+    }
+
+    /// For a caller that holds an earlier read of the conflict, and would deadlock if it waited for a second turn.
+    pub(super) async fn reread(http: &V1, id: &str, scope: Scope) -> Result<Standing, Refused> {
+        let row = read_row(http, id).await?;
+        Standing::of(http, row, scope, None).await
+    }
+
+    async fn of(
+        http: &V1,
+        row: Row,
+        scope: Scope,
+        turn: Option<OwnedSemaphorePermit>,
+    ) -> Result<Standing, Refused> {
         let (mut shown, mut contest) = (ledger_row::readable(&http.node().catalog(), &row), None);
         if let Row::Versions(versions) = &row {
             contest = Box::pin(contest_of(http, versions, scope, &mut shown)).await?;
@@ -97,6 +130,8 @@ impl Standing {
             row,
             shown,
             contest,
+            data: http.data().clone(),
+            _turn: turn,
         })
     }
 
@@ -137,8 +172,26 @@ impl Standing {
         places
     }
 
-    /// Where all versions are JSON.
+    /// Where all versions are JSON, and the node has the memory to parse them.
     pub(super) fn merged(&self) -> Option<Merged> {
+        self.data.work().run_sized(self.row.bytes(), || {
+            let values = self
+                .shown
+                .versions
+                .iter()
+                .filter_map(|one| one.value.as_ref());
+            let tree_bytes: usize = values
+                .chain(self.shown.base.as_ref())
+                .map(|raw| depth::tree_bytes(raw.get().as_bytes()))
+                .sum();
+            if tree_bytes > self.data.memory().plan().request_bytes_max() / 4 {
+                return None;
+            }
+            self.merge_versions()
+        })
+    }
+
+    fn merge_versions(&self) -> Option<Merged> {
         let json = |raw: Option<&RawJson>| {
             let json = Json::parse(raw?.get())?;
             Some(if matches!(self.row, Row::Branches(_)) {
