@@ -43,7 +43,8 @@ class Node:
             command = ["sh", "-c", 'echo $$ > "$0" && exec "$@"', str(self.group / "cgroup.procs"), *command]
         environment = {} if self.group else {"ATOLL_MEMORY_LIMIT": limit}
         with self.config.with_suffix(".log").open("a") as log:
-            self.process = subprocess.Popen(command, env=environment, stdout=log, stderr=log)
+            # Linux shares the CPUs among sessions, as among pods. Otherwise each busy thread of another process would delay the node.
+            self.process = subprocess.Popen(command, env=environment, stdout=log, stderr=log, start_new_session=True)
 
     def kill(self) -> None:
         self.process.kill()

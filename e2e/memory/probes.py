@@ -1,7 +1,7 @@
 """Measures the latency of a small request in a separate process, where the clients' threads cannot hold the interpreter lock."""
 
 import multiprocessing
-import signal
+import os
 import time
 from multiprocessing.connection import Connection
 
@@ -30,8 +30,7 @@ class Probe:
 
     def serve(self, pipe: Connection) -> None:
         self.pipe.close()
-        for number in (signal.SIGINT, signal.SIGTERM):
-            signal.signal(number, signal.SIG_DFL)
+        os.setsid()
         while pipe.recv() is None:
             result: int | str
             try:

@@ -26,7 +26,10 @@ def web(method: str, path: str, body: object = None, media: str = "application/j
     def send(node: Node) -> bool:
         connection = http.client.HTTPConnection("127.0.0.1", node.port, timeout=TIMEOUT_SECONDS)
         try:
-            connection.request(method, path, data, {"content-type": media})
+            connection.connect()
+            # A node can respond and disconnect during a large upload.
+            with contextlib.suppress(ConnectionError):
+                connection.request(method, path, data, {"content-type": media})
             response = connection.getresponse()
             start = response.read(300)
             while response.read(1 << 20):

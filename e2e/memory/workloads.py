@@ -148,6 +148,8 @@ def databases(shrink: int) -> Workloads:
     yield "couch:{id} GET", web("GET", f"{base}/large")
     yield "couch:_local", web("PUT", f"{base}/_local/large", large, also=[409])
     yield "couch:{id}/{attachment} PUT", web("PUT", f"{base}/file/data", bytes(256 * MIB // shrink), BYTES, also=[409])
+    files, chunks = itertools.count(), bytes(2 * MIB // shrink)
+    yield "couch:{id}/{attachment} PUT of a file for each client", lambda node: web("PUT", f"{base}/file{next(files)}/data", chunks, BYTES)(node)
     yield "couch:{id}/{attachment} GET", web("GET", f"{base}/file/data")
     yield "couch:_all_docs", web("GET", f"{base}/_all_docs?include_docs=true")
     yield "couch:_bulk_get", web("POST", f"{base}/_bulk_get", {"docs": [{"id": name} for name in ids]})
