@@ -124,6 +124,10 @@ use atoll_node_region::node::LocalRegion;
 
 /// Reads at once that may be as long as an answer; others wait.
 const READS_MAX: usize = 32;
+/// Scripts can occupy half of these.
+const READS_MIN: usize = 8;
+/// A read loads a record before it can reserve the record's size, so a small node runs fewer reads.
+const RECORD_BYTES_MAX: usize = 8 << 20;
 /// Keys that are read on a thread that serves requests.
 const FEW_ITEMS: usize = 128;
 /// Followers of changes at once.
@@ -157,6 +161,7 @@ struct Shared {
 
 impl Data {
     pub fn new(node: Arc<LocalRegion>) -> Data {
+        let reads = node.host().memory.capacity(memory::Pool::Reads) / RECORD_BYTES_MAX;
         let shared = Shared {
             users: access::Users::new(&node),
             write_streams: WriteStreams::new(
@@ -164,7 +169,7 @@ impl Data {
                 node.raft().identity.clone(),
             ),
             node,
-            reads: Semaphore::new(READS_MAX),
+            reads: Semaphore::new(reads.clamp(READS_MIN, READS_MAX)),
             followers: Arc::new(Semaphore::new(FOLLOWERS_MAX)),
             read_index: Rounds::default(),
             outdated: Mutex::default(),

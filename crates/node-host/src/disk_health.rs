@@ -152,6 +152,11 @@ impl DiskHealth {
         }
     }
 
+    /// Where long calls run.
+    pub fn work(&self) -> Work {
+        self.0.work
+    }
+
     /// Whether the disk is stalled or a call is overdue, so that other I/O may block too.
     pub fn is_slow(&self) -> bool {
         self.0.is_slow.load(Ordering::Relaxed)

@@ -34,6 +34,8 @@ const RECENT_ENTRIES: usize = 256;
 const RECENT_BYTES: usize = 4 << 20;
 /// Entries read, or sent to a follower, at once.
 const PART_BYTES: usize = 4 << 20;
+/// Copying a larger entry takes milliseconds.
+const LARGE_BYTES: usize = 2 << 20;
 /// Commands up to this size may wait for apply in memory. Raft queues 1,024 entries, or one longer range.
 const QUEUED_COMMAND_BYTES: usize = 4 << 10;
 
@@ -53,6 +55,8 @@ pub(super) struct LogStore {
     format: Level,
     pub(super) vote_sync: VoteSync,
     recent: Arc<Mutex<Recent>>,
+    /// The index after the last entry above [`LARGE_BYTES`] that was appended since the start.
+    small_from: Arc<AtomicU64>,
     syncs: mpsc::Sender<IOFlushed<TypeConfig>>,
     /// Bytes of the commands appended since the start.
     pub(super) appended: Arc<AtomicU64>,
@@ -69,6 +73,7 @@ impl LogStore {
             format: Level::FIRST,
             vote_sync: VoteSync::default(),
             recent: Arc::default(),
+            small_from: Arc::default(),
             syncs,
             appended: Arc::default(),
         })
@@ -146,14 +151,25 @@ impl LogStore {
         if let Some(entries) = self.recent().recall(from, to) {
             return Ok(entries);
         }
-        let records = self
-            .log
-            .read_limited(from, to, bytes)
-            .map_err(|e| io_error(&e))?;
-        records
-            .iter()
-            .map(|(index, bytes)| codec::read_entry(*index, bytes))
-            .collect()
+        self.access(from, || -> io::Result<Vec<Entry>> {
+            let records = self
+                .log
+                .read_limited(from, to, bytes)
+                .map_err(|e| io_error(&e))?;
+            records
+                .iter()
+                .map(|(index, bytes)| codec::read_entry(*index, bytes))
+                .collect()
+        })
+    }
+
+    /// Reads or writes entries that start at `from`. If one may be large, another thread serves requests meanwhile.
+    fn access<T>(&self, from: u64, call: impl FnOnce() -> T) -> T {
+        if from < self.small_from.load(Ordering::Relaxed) {
+            self.disk.work().run_here(call)
+        } else {
+            call()
+        }
     }
 
     /// The first part of `[from, to)`, for Raft to queue until apply is ready.
@@ -170,8 +186,7 @@ impl LogStore {
             return Ok(entries);
         }
         let records = self
-            .log
-            .read_limited(from, to, PART_BYTES)
+            .access(from, || self.log.read_limited(from, to, PART_BYTES))
             .map_err(|e| io_error(&e))?;
         // Raft reads a membership entry before apply, to respond to whoever changed the nodes.
         let queued = records
@@ -321,13 +336,20 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             raised.map_err(io::Error::other)?;
             self.format = level;
         }
-        let records = entries
-            .iter()
-            .map(|entry| Ok((entry.log_id.index, codec::entry(entry)?)));
-        let records = records.collect::<io::Result<Vec<_>>>()?;
-        self.disk
-            .guard_append(|| self.log.append_unsynced(&records))
-            .map_err(|e| io_error(&e))?;
+        if let Some(large) = entries.iter().rfind(|entry| size(entry) > LARGE_BYTES) {
+            self.small_from
+                .store(large.log_id.index + 1, Ordering::Relaxed);
+        }
+        let from = entries.first().map_or(u64::MAX, |entry| entry.log_id.index);
+        self.access(from, || -> io::Result<()> {
+            let records = entries
+                .iter()
+                .map(|entry| Ok((entry.log_id.index, codec::entry(entry)?)));
+            let records = records.collect::<io::Result<Vec<_>>>()?;
+            self.disk
+                .guard_append(|| self.log.append_unsynced(&records))
+                .map_err(|e| io_error(&e))
+        })?;
         self.appended.fetch_add(
             entries.iter().map(size).sum::<usize>() as u64,
             Ordering::Relaxed,

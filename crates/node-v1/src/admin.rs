@@ -46,10 +46,13 @@ fn set_paused(http: &V1, request: &Request, paused: bool) -> Answer {
 pub(crate) async fn put_collections(http: V1, request: Request) -> Answer {
     let (program, body) = document_of(&http, Document::Collections, request).await?;
     let _permit = http.0.declaring.acquire().await;
-    let DefinitionList { collections } = program.complete(&body, || Ok(definitions(&http)))?;
-    let declared = declare_collections(&collections, &regions(&http)).map_err(|errors| {
-        let problems: Vec<String> = errors.iter().map(ToString::to_string).collect();
-        invalid(problems.join("; "))
+    let work = http.data().work();
+    let declared = work.run_sized(body.len(), || {
+        let DefinitionList { collections } = program.complete(&body, || Ok(definitions(&http)))?;
+        declare_collections(&collections, &regions(&http)).map_err(|errors| {
+            let problems: Vec<String> = errors.iter().map(ToString::to_string).collect();
+            invalid(problems.join("; "))
+        })
     })?;
     let specs: Vec<_> = declared.into_iter().map(Into::into).collect();
     http.node().check_types(&specs).await?;
@@ -58,7 +61,7 @@ pub(crate) async fn put_collections(http: V1, request: Request) -> Answer {
         .check_homes_can_change(&specs)
         .map_err(|why| Refused::new(Reason::WrongState, why))?;
     http.node().configure(specs).await?;
-    program.respond(&definitions(&http))
+    work.run_sized(body.len(), || program.respond(&definitions(&http)))
 }
 
 fn definitions(http: &V1) -> DefinitionList {
@@ -106,7 +109,10 @@ pub(super) async fn document_of(
     let body: Box<RawValue> = body_of(http, request).await?;
     let body = Bytes::copy_from_slice(body.get().as_bytes());
     let body = http.tree_share(&body)?.attach(body);
-    Ok((Program::new(document, release, &json::shape(&body)?), body))
+    let program = http.data().work().run_sized(body.len(), || {
+        json::shape::<serde_json::Value>(&body).map(|tree| Program::new(document, release, &tree))
+    })?;
+    Ok((program, body))
 }
 
 /// What a request of an administrator asks for.
@@ -128,7 +134,9 @@ pub(super) async fn body_beside_query<T: DeserializeOwned>(
     head.media.json_only()?;
     let body = body::read_json(http, &head.media, body, REQUEST_BYTES_MAX, JSON_DEPTH_MAX).await?;
     let _tree = http.tree_share(&body)?;
-    json::shape(&body)
+    http.data()
+        .work()
+        .run_sized(body.len(), || json::shape(&body))
 }
 
 /// The regions that a policy may name: members, also those that have left versions behind, and declared ones that
