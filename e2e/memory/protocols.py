@@ -13,6 +13,15 @@ from nodes import Node
 Request = Callable[[Node], bool]
 TIMEOUT_SECONDS = 900
 BYTES = "application/octet-stream"
+# The sockets of the HTTP requests in progress, oldest first.
+WAITING: list[socket.socket] = []
+
+
+def hang_up() -> None:
+    """Cancels the HTTP requests in progress, except for the oldest. A Redis command cannot be cancelled."""
+    for stream in WAITING[1:]:
+        with contextlib.suppress(OSError):
+            stream.shutdown(socket.SHUT_RDWR)
 
 
 def compact(value: object) -> bytes:
@@ -26,18 +35,21 @@ def web(method: str, path: str, body: object = None, media: str = "application/j
     def send(node: Node) -> bool:
         connection = http.client.HTTPConnection("127.0.0.1", node.port, timeout=TIMEOUT_SECONDS)
         try:
-            connection.connect()
-            # A node can respond and disconnect during a large upload.
-            with contextlib.suppress(ConnectionError):
-                connection.request(method, path, data, {"content-type": media})
-            response = connection.getresponse()
-            start = response.read(300)
-            while response.read(1 << 20):
-                pass
+            with contextlib.closing(connection), contextlib.ExitStack() as waiting:
+                connection.connect()
+                WAITING.append(connection.sock)
+                waiting.callback(WAITING.remove, connection.sock)
+                # A node can respond and disconnect during a large upload.
+                with contextlib.suppress(ConnectionError):
+                    connection.request(method, path, data, {"content-type": media})
+                response = connection.getresponse()
+                start = response.read(300)
+                while response.read(1 << 16):
+                    pass
         except (ConnectionError, http.client.IncompleteRead):
             return False
-        finally:
-            connection.close()
+        if response.length:
+            return False
         if response.status < 400 or response.status in also:
             return True
         assert response.status in (429, 503), f"{method} {path[:80]}: {response.status} {start!r}"

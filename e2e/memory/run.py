@@ -17,7 +17,7 @@ import tempfile
 import time
 import urllib.request
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from functools import partial
 from pathlib import Path
 
@@ -26,7 +26,7 @@ import workloads
 from nodes import FOLLOWERS, LIMITS_MIB, NAMES, Node, configure, free_ports
 from probes import Probe
 from progress import Progress
-from protocols import TIMEOUT_SECONDS, Request, web
+from protocols import TIMEOUT_SECONDS, Request, hang_up, web
 
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 HEALTH, SMALL_WRITE = web("GET", "/healthz"), web("PUT", "/v1/collections/probe/keys/k", 1)
@@ -39,6 +39,7 @@ def main() -> None:
     parser.add_argument("program")
     parser.add_argument("--cgroup", type=Path, help="a writable control group with the memory controller, in which each node gets a group")
     parser.add_argument("--clients", type=int, default=50)
+    parser.add_argument("--patience", type=float, default=TIMEOUT_SECONDS, help="seconds after which all waiting HTTP clients but one disconnect")
     parser.add_argument("--shrink", type=int, default=1, help="divide all sizes by this number")
     parser.add_argument("--directory", type=Path, help="keep the data and results here, and resume the run that it holds")
     parser.add_argument("--only", nargs="+", choices=GROUPS, default=GROUPS, help="run only these groups of requests")
@@ -50,7 +51,7 @@ def main() -> None:
     progress = Progress(directory / "progress.json")
     names = NAMES if options.no_followers else NAMES + FOLLOWERS
     limits = "enforced" if options.cgroup else "only compared with peak memory (see --cgroup)"
-    settings = f"{len(names)} nodes, {options.clients} clients, sizes divided by {options.shrink}, limits {limits}"
+    settings = f"{len(names)} nodes, {options.clients} clients for up to {options.patience:g} s, sizes divided by {options.shrink}, limits {limits}"
     if (saved := progress.once("settings", lambda: settings)) != settings:
         sys.exit(f"{directory} holds a run with {saved}")
     print(f"{directory}: {settings}.\n")
@@ -63,7 +64,7 @@ def main() -> None:
         probes = [Probe(HEALTH, nodes[0], 0.025), Probe(SMALL_WRITE, nodes[0], 0.1), Probe(SMALL_WRITE, nodes[1], 0.1)]
         for probe in probes:
             running.callback(probe.process.kill)
-        check(options, nodes, (directory / "archive").as_uri(), progress, partial(measure, nodes, probes, threads))
+        check(options, nodes, (directory / "archive").as_uri(), progress, partial(measure, nodes, probes, threads, options.patience))
     if failed := [name for name, result in progress.results.items() if FAILED in result]:
         sys.exit(FAILED + "; ".join(failed))
     if not options.directory:
@@ -123,12 +124,14 @@ def make_conflicts(nodes: list[Node], routes: workloads.Routes, shrink: int) -> 
     return str(json.loads(fetch(nodes[0], "/v1/conflicts?collection=register&values=false"))["conflicts"][0]["id"])
 
 
-def measure(nodes: list[Node], probes: list[Probe], threads: ThreadPoolExecutor, name: str, request: Request, clients: int) -> str:
+def measure(nodes: list[Node], probes: list[Probe], threads: ThreadPoolExecutor, patience: float, name: str, request: Request, clients: int) -> str:
     """A wrong response or a dead node fails only its row. A crash loop or a stall ends the run."""
     began = time.monotonic()
     for probe in probes:
         probe.start()
     sent = [threads.submit(request, nodes[0]) for _ in range(clients)]
+    wait(sent, patience)
+    hang_up()
     problems = [repr(error) for one in sent if (error := one.exception())]
     wait_for_replication(nodes)
     served = sum(one.result() for one in sent if not one.exception())

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import quote
 
+from nodes import Node
 from protocols import BYTES, Request, finished_job, redis, web, websocket
 
 Workloads = Iterator[tuple[str, Request]]
@@ -93,12 +94,18 @@ def conflicts(conflict_id: str) -> Workloads:
     yield "settleConflicts", web("POST", "/v1/conflicts/settle", {"collection": "register", "take": "eu"}, also=[409, 412])
 
 
+def first_few(write: Request, other: Request) -> Request:
+    """For a short command that rewrites a large key. Apply runs those one at a time, so further copies would add time, but no memory."""
+    count = itertools.count()
+    return lambda node: (write if next(count) < 3 else other)(node)
+
+
 def commands(shrink: int) -> Workloads:
     value, members = b"v" * (8 * MIB // shrink), range(249_000 // shrink // 2 * 2)
     yield "redis:strings SET", redis(["SET", "string", value])
     yield "redis:strings GET", redis(["GET", "string"])
     yield "redis:strings in the reply to a write", redis(["SET", "string", "v", "NX", "GET"])
-    yield "redis:bits", redis(["SETBIT", "bits", 8 * len(value) - 1, 1], ["BITOP", "NOT", "bits", "bits"])
+    yield "redis:bits", first_few(redis(["BITOP", "NOT", "bits", "string"]), redis(["BITCOUNT", "bits"]))
     bitmaps = itertools.count()
     yield "redis:bits in a key for each client", lambda node: redis(["SETBIT", f"bits{next(bitmaps)}", 8 * len(value) - 1, 1])(node)
     yield "redis:common_part", redis(["MSET", "a", "a" * (2000 // shrink), "b", "ab" * (1000 // shrink)], ["LCS", "a", "b", "IDX"])
@@ -106,16 +113,22 @@ def commands(shrink: int) -> Workloads:
     yield "redis:sets", redis(["SADD", "set", *members], ["SMEMBERS", "set"])
     yield "redis:sorted_sets", redis(["ZADD", "scores", *members])
     yield "redis:ranges", redis(["ZRANGE", "scores", 0, -1, "WITHSCORES"])
-    yield "redis:combining", redis(["SUNION", "set", "set"], ["ZUNIONSTORE", "union", 1, "scores"])
+    yield "redis:combining", first_few(redis(["ZUNIONSTORE", "union", 1, "scores"]), redis(["SUNION", "set", "set"]))
     yield "redis:sampling", redis(["SRANDMEMBER", "set", -len(members)])
     yield "redis:scanning", redis(["SSCAN", "set", 0, "COUNT", len(members)], ["KEYS", "*"])
     yield "redis:sorting", redis(["SORT", "set", "DESC"])
     yield "redis:popping", redis(["ZMPOP", 1, "scores", "MIN", "COUNT", len(members)])
     push = redis(["RPUSH", "list", *[b"x" * (100_000 // shrink)] * 158])
-    yield "redis:lists", push
-    # All clients share these pushes, so the list grows only once.
-    pushes = iter(range(50))
-    yield "redis:lists up to 790 MB", lambda node: all(push(node) for _ in pushes)
+    pushed: list[bool] = []
+
+    def push_once(node: Node) -> bool:
+        is_served = push(node)
+        pushed.append(is_served)
+        return is_served
+
+    yield "redis:lists", push_once
+    ends = redis(["LRANGE", "list", -80, -1])
+    yield "redis:lists up to 790 MB", lambda node: all(push_once(node) for _ in range(50 - sum(pushed))) and ends(node)
     yield "inspectCollections", web("GET", "/v1/inspect/collections")
     yield "inspectKeys", web("POST", "/v1/inspect/keys", {"keys": [{"collection": "mixed", "key": "list"}] * 1000})
     yield "diffTexts", web("POST", "/v1/inspect/diff", {"before": "a b\n" * (400_000 // shrink), "after": "b c\n" * (400_000 // shrink)})
@@ -132,7 +145,9 @@ def commands(shrink: int) -> Workloads:
     yield "patchKey of a large list", web("PATCH", "/v1/collections/mixed/keys/list", {"append": {"list": ["x"]}, "part": 1})
     yield "redis:streams", redis(["XADD", "stream", "MAXLEN", 4, "*", *members])
     yield "redis:stream_reads", redis(["XRANGE", "stream", "-", "+"], ["XREAD", "BLOCK", 1, "STREAMS", "stream", 0])
-    yield "redis:keys", redis(["COPY", "hash", "copy", "REPLACE"], ["DEL", "list"])
+    yield "redis:keys", first_few(redis(["COPY", "hash", "copy", "REPLACE"]), redis(["COPY", "hash", "copy"]))
+    yield "redis:keys DEL of a list", redis(["DEL", "list"])
+    yield "redis:keys DEL of a hash", redis(["DEL", "hash"])
     yield "redis:expiring", redis(["PEXPIRE", "set", 1])
     yield "redis:transactions", redis(["MULTI"], *(["SET", n, b"x" * 1400] for n in range(10_000 // shrink)), ["EXEC"])
     yield "redis:scripts", redis(["EVAL", "return redis.call('GET', KEYS[1])", 1, "string"])
