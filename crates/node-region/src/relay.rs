@@ -10,12 +10,12 @@ mod search;
 mod state;
 
 use std::collections::BTreeMap;
-use std::pin::pin;
 use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::FutureExt;
 use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
@@ -104,7 +104,9 @@ impl Relay {
         let route = timeout(route_within.max(CONNECT_TIMEOUT), self.route(target)).await;
         let route = route.ok().flatten().ok_or(Failure::NotDelivered)?;
         let (sent_at, slow_after) = (Instant::now(), SLOW_WRITE.min(route_within / 2));
-        let mut sent = pin!(self.send(target, &route, Payload::Write(write), within));
+        let mut sent = self
+            .send(target, &route, Payload::Write(write), within)
+            .boxed();
         if let Ok(response) = progress::timeout(slow_after, sent.as_mut()).await {
             return response;
         }
