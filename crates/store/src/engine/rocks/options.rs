@@ -212,8 +212,7 @@ fn of_family(settings: &Settings, family: Family) -> Options {
                 0.0,
             );
             if settings.is_short_lived {
-                options.set_level_zero_file_num_compaction_trigger(16);
-                options.set_level_zero_slowdown_writes_trigger(32);
+                options.set_level_zero_file_num_compaction_trigger(8);
             } else if family != Family::History {
                 // Most of history is deleted within the hour.
                 options.set_bottommost_compression_type(DBCompressionType::Zstd);
