@@ -6,7 +6,7 @@
 
 use std::convert::Infallible;
 use std::io;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -41,6 +41,8 @@ struct Shared {
     calls: Calls,
     spare: Spare,
     is_slow: AtomicBool,
+    /// How many ticks have found the disk slow. It wraps around.
+    slow_ticks: AtomicU32,
     stall: watch::Sender<Option<Duration>>,
 }
 
@@ -77,6 +79,7 @@ impl DiskHealth {
             calls: Calls::new(),
             spare: Spare::default(),
             is_slow: AtomicBool::new(false),
+            slow_ticks: AtomicU32::new(0),
             stall: watch::Sender::new(None),
         }))
     }
@@ -134,11 +137,21 @@ impl DiskHealth {
         self.may_block() && self.0.calls.running() == SLOTS
     }
 
-    /// Waits until `timeout` has passed and the disk is slow.
+    /// Waits until `timeout` has passed, and the disk is to blame for about half of the wait.
+    ///
+    /// One slow call is not enough, because the commit of a large entry is slow on any disk.
     pub async fn slow_after(&self, timeout: Duration) {
-        tokio::time::sleep(timeout.saturating_add(TIMEOUT_GRACE)).await;
-        while !self.is_slow() && self.latency() < HIGH_LATENCY {
+        let ticks_before = self.0.slow_ticks.load(Ordering::Relaxed);
+        let mut waited = timeout.saturating_add(TIMEOUT_GRACE);
+        tokio::time::sleep(waited).await;
+        while self.stalled_for().is_none() && self.sustained_high_latency().is_none() {
+            let ticks = self.0.slow_ticks.load(Ordering::Relaxed);
+            let slow_for = SLOW_AFTER + TICK * ticks.wrapping_sub(ticks_before);
+            if slow_for >= waited / 2 && (self.is_slow() || self.latency() >= HIGH_LATENCY) {
+                return;
+            }
             tokio::time::sleep(TICK).await;
+            waited += TICK;
         }
     }
 
@@ -207,6 +220,9 @@ impl DiskHealth {
                 syncs.now += TICK;
                 syncs.blocked_for = blocked_for;
             });
+            if self.is_slow() {
+                self.0.slow_ticks.fetch_add(1, Ordering::Relaxed);
+            }
         }
     }
 
@@ -381,6 +397,17 @@ mod tests {
         let _sync = disk.begin();
         assert!(timeout(limit, disk.slow_after(limit)).await.is_err());
         assert!(timeout(2 * limit, disk.slow_after(limit)).await.is_ok());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_commit_after_a_long_apply_causes_no_timeout() {
+        let disk = disk(Work::Threads);
+        let mut overdue = Box::pin(disk.slow_after(Duration::from_secs(5)));
+        assert!(timeout(MINUTE, &mut overdue).await.is_err());
+        let _commit = disk.calls().begin();
+        assert!(timeout(STALLED_AFTER / 2, &mut overdue).await.is_err());
+        assert!(disk.is_slow());
+        assert!(timeout(STALLED_AFTER, overdue).await.is_ok());
     }
 
     #[tokio::test(start_paused = true)]
