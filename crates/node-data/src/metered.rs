@@ -156,6 +156,16 @@ impl Meter {
         }
     }
 
+    /// An index row can become an element of the response. Beyond one response, the read already excludes other large ones, and
+    /// the full cost would only reject reads that count or skip rows.
+    fn scan_cost(&self, key: &[u8], value: &[u8]) -> usize {
+        if value.is_empty() && self.usage().total_bytes < RESPONSE_BYTES {
+            RECORD_BYTES + key.len()
+        } else {
+            cost(key, value)
+        }
+    }
+
     fn charge_value(&self, value: Option<Bytes>) -> Result<Option<Bytes>, EngineError> {
         let bytes = cost(&[], value.as_deref().unwrap_or_default());
         self.charge(bytes, bytes).map(|()| value)
@@ -195,7 +205,7 @@ impl Read for Metered<'_> {
     ) -> Result<(), EngineError> {
         let mut current_bytes = 0;
         let mut charging = |key: &[u8], value: &[u8]| {
-            let bytes = cost(key, value);
+            let bytes = self.1.scan_cost(key, value);
             current_bytes += bytes;
             match self.1.charge(bytes, current_bytes) {
                 Ok(()) => visit(key, value),
@@ -234,6 +244,17 @@ mod tests {
     use crate::yjs::footprint;
 
     const MIB: usize = 1 << 20;
+
+    #[test]
+    fn large_reads_of_index_rows_take_turns() {
+        let budget = MemoryBudget::new(Plan::new(None, Some(512 * MIB)));
+        let meter = || Meter::new(budget.empty(Pool::Reads), Retains::Response, false);
+        let reads_all = |meter: &Meter| {
+            (0..125_000).all(|_| meter.charge(meter.scan_cost(b"row", b""), 0).is_ok())
+        };
+        let (first, second) = (meter(), meter());
+        assert!(reads_all(&first) && !reads_all(&second));
+    }
 
     #[test]
     fn a_paged_read_may_scan_more_than_the_nodes_memory() {
