@@ -255,6 +255,9 @@ fn table(settings: &Settings, family: Family) -> BlockBasedOptions {
     // In parts of one block: where they outgrow the cache, a lookup would read a file's whole index and filter.
     table.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
     table.set_pin_top_level_index_and_filter(true);
+    // Index entries share their prefixes. With whole keys of 1,000 bytes, a partition has so few entries that the pinned top level, and
+    // the index of a file that is being written, take tens of megabytes.
+    table.set_index_block_restart_interval(8);
     if is_asked_in_vain(family) {
         table.set_partition_filters(true);
         table.set_bloom_filter(10.0, false);
