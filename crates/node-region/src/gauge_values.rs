@@ -58,11 +58,10 @@ impl LocalRegion {
                 .members()
                 .filter(|member| self.members.is_let_go(&catalog, member))
                 .count() as u64,
-            rules: catalog
-                .collections
-                .values()
-                .filter_map(|spec| {
-                    let status = self.rules_status(&catalog, spec)?;
+            rules: self
+                .rules_statuses(&catalog)
+                .filter_map(|(spec, status)| {
+                    let status = status?;
                     Some((
                         spec.name.to_string(),
                         status.constraints.iter().map(|one| one.broken).sum(),

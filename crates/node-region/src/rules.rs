@@ -58,7 +58,11 @@ impl LocalRegion {
             return Ok(false);
         }
         declare(self).await?;
-        Ok(catalog.needs_indexing()
+        let (work, bytes) = (
+            self.host.surroundings.work,
+            size_of_val(&catalog.indexes[..]),
+        );
+        Ok(work.run_sized(bytes, || catalog.needs_indexing())
             && self.raft.full_disk().is_none()
             && self.raft.propose_upkeep(Upkeep::Index).await?)
     }

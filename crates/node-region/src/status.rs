@@ -144,16 +144,15 @@ pub(crate) fn of(inner: &LocalRegion) -> Status {
         stable: inner.stable().map(|stable| shown(regions, &stable)),
         peers,
         clock: clock(inner, regions),
-        collections: catalog
-            .collections
-            .values()
-            .map(|spec| {
+        collections: inner
+            .rules_statuses(&catalog)
+            .map(|(spec, rules)| {
                 let declared = DeclaredCollection::from(spec.clone());
                 CollectionStatus {
                     name: spec.name.to_string(),
                     data_type: declared.data_type,
                     conflicts: conflicts(declared),
-                    rules: inner.rules_status(&catalog, spec),
+                    rules,
                     indexing: inner.is_indexing(spec),
                 }
             })

@@ -8,6 +8,7 @@ use atoll_api::manifest::DeclaredCollection;
 use atoll_core::constraint::Constraint;
 use atoll_core::field::Field;
 use atoll_core::{CollectionName, CollectionSpec, MemberState, RegionName};
+use atoll_store::records::index::Index;
 use atoll_store::{Catalog, StoreError, violations};
 
 use crate::majority::Consensus;
@@ -34,10 +35,26 @@ impl LocalRegion {
         Ok(sums)
     }
 
-    pub(crate) fn rules_status(
+    /// Every collection, with the status of its rules if it has any.
+    pub(crate) fn rules_statuses<'a>(
+        &'a self,
+        catalog: &'a Catalog,
+    ) -> impl Iterator<Item = (&'a CollectionSpec, Option<RulesStatus>)> {
+        let mut building = BTreeMap::<&CollectionName, &Index>::new();
+        for index in catalog.indexes.iter().filter(|one| one.building.is_some()) {
+            building.entry(&index.collection).or_insert(index);
+        }
+        catalog.collections.values().map(move |spec| {
+            let index = building.get(&spec.name).copied();
+            (spec, self.rules_status(catalog, spec, index))
+        })
+    }
+
+    fn rules_status(
         &self,
         catalog: &Catalog,
         spec: &CollectionSpec,
+        building: Option<&Index>,
     ) -> Option<RulesStatus> {
         if spec.rules.is_empty() {
             return None;
@@ -46,10 +63,6 @@ impl LocalRegion {
         let leader = catalog.consensus_leader().filter(|_| {
             catalog.agreement.holds(&spec.name) && self.consensus.has_working_majority(catalog)
         });
-        let building = catalog
-            .indexes
-            .iter()
-            .find(|index| index.collection == spec.name && index.building.is_some());
         let constraints = spec.rules.fields.iter().flat_map(|field| {
             field
                 .constraints()

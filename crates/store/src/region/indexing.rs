@@ -1,5 +1,6 @@
 //! Makes the indexes those that are declared, and builds new ones over the keys that are there, in steps.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use atoll_core::CollectionName;
@@ -26,11 +27,16 @@ impl Work<'_> {
         if !self.catalog.needs_indexing() {
             return Ok(Outcome::Done);
         }
-        let (mut old, mut indexes) = (
-            self.catalog.indexes.clone(),
-            self.catalog.declared_indexes(),
-        );
+        let mut stored = BTreeMap::<CollectionName, Vec<Index>>::new();
+        for index in &self.catalog.indexes {
+            stored
+                .entry(index.collection.clone())
+                .or_default()
+                .push(index.clone());
+        }
+        let mut indexes = self.catalog.declared_indexes();
         for index in &mut indexes {
+            let old = stored.entry(index.collection.clone()).or_default();
             let same = old.iter().position(|old| {
                 Index {
                     building: None,
@@ -45,7 +51,7 @@ impl Work<'_> {
                 }),
             };
         }
-        for dropped in old {
+        for dropped in stored.into_values().flatten() {
             self.tx.clear_records(dropped.prefix());
         }
         // Each gets a share, so that an empty collection never waits for a large one.
