@@ -34,6 +34,19 @@ impl Held {
         drop(self.share.take());
     }
 
+    /// Extends the reservation of a JSON body like [`Http::tree_share`]. Unlike that, it does not compete with the uploads that wait
+    /// behind this request.
+    pub fn reserve_tree(&mut self, http: &Http) -> Result<(), Refused> {
+        if let Some(share) = &mut self.share {
+            let tree_bytes = http
+                .data()
+                .work()
+                .run_here(|| depth::tree_bytes(&self.bytes));
+            share.resize_or_reject(share.bytes() + 2 * tree_bytes)?;
+        }
+        Ok(())
+    }
+
     /// Frees a body that has been parsed. The reservation remains for the parsed request.
     pub fn into_share(self) -> Option<Reservation> {
         self.share

@@ -3,10 +3,8 @@
 use std::collections::BTreeSet;
 
 use axum::extract::Request;
-use bytes::Bytes;
 use http::StatusCode;
 use serde::de::DeserializeOwned;
-use serde_json::value::RawValue;
 
 use atoll_api::compat::Document;
 use atoll_api::http::{DefinitionList, REQUEST_BYTES_MAX, Reason, header};
@@ -104,11 +102,10 @@ pub(super) async fn document_of(
     http: &V1,
     document: Document,
     request: Request,
-) -> Result<(Program, Bytes), Refused> {
+) -> Result<(Program, body::Held), Refused> {
     let release = compat::release(request.headers());
-    let body: Box<RawValue> = body_of(http, request).await?;
-    let body = Bytes::copy_from_slice(body.get().as_bytes());
-    let body = http.tree_share(&body)?.attach(body);
+    query::none(request.uri())?;
+    let body = read_json(http, request).await?;
     let program = http.data().work().run_sized(body.len(), || {
         json::shape::<serde_json::Value>(&body).map(|tree| Program::new(document, release, &tree))
     })?;
@@ -129,14 +126,20 @@ pub(super) async fn body_beside_query<T: DeserializeOwned>(
     http: &V1,
     request: Request,
 ) -> Result<T, Refused> {
-    let (parts, body) = request.into_parts();
-    let head = Head::read(http.node().identity().store, &parts.headers)?;
-    head.media.json_only()?;
-    let body = body::read_json(http, &head.media, body, REQUEST_BYTES_MAX, JSON_DEPTH_MAX).await?;
-    let _tree = http.tree_share(&body)?;
+    let body = read_json(http, request).await?;
     http.data()
         .work()
         .run_sized(body.len(), || json::shape(&body))
+}
+
+async fn read_json(http: &V1, request: Request) -> Result<body::Held, Refused> {
+    let (parts, body) = request.into_parts();
+    let head = Head::read(http.node().identity().store, &parts.headers)?;
+    head.media.json_only()?;
+    let mut body =
+        body::read_json(http, &head.media, body, REQUEST_BYTES_MAX, JSON_DEPTH_MAX).await?;
+    body.reserve_tree(http)?;
+    Ok(body)
 }
 
 /// The regions that a policy may name: members, also those that have left versions behind, and declared ones that

@@ -34,8 +34,9 @@ pub(super) async fn patch(http: V1, request: Request) -> Answer {
     let head = Head::read(http.node().identity().store, &parts.headers)?;
     query::none(&parts.uri)?;
     head.media.patch_only()?;
-    let body = body::read_json(&http, &head.media, body, REQUEST_BYTES_MAX, JSON_DEPTH_MAX).await?;
-    let _tree = http.tree_share(&body)?;
+    let mut body =
+        body::read_json(&http, &head.media, body, REQUEST_BYTES_MAX, JSON_DEPTH_MAX).await?;
+    body.reserve_tree(&http)?;
     let given = json::shape(&body)?;
     let mut settings = serde_json::json!(http.node().raft().group.levels().settings());
     if let Some(name) = unknown_null(&given) {
