@@ -13,7 +13,7 @@ from nodes import Node
 Request = Callable[[Node], bool]
 TIMEOUT_SECONDS = 900
 BYTES = "application/octet-stream"
-# The sockets of the HTTP requests in progress, oldest first.
+# The sockets of the HTTP requests in progress, oldest first. Larger uploads are left out, because the node limits their wait.
 WAITING: list[socket.socket] = []
 
 
@@ -37,8 +37,9 @@ def web(method: str, path: str, body: object = None, media: str = "application/j
         try:
             with contextlib.closing(connection), contextlib.ExitStack() as waiting:
                 connection.connect()
-                WAITING.append(connection.sock)
-                waiting.callback(WAITING.remove, connection.sock)
+                if len(data or b"") < 2 << 20:
+                    WAITING.append(connection.sock)
+                    waiting.callback(WAITING.remove, connection.sock)
                 # A node can respond and disconnect during a large upload.
                 with contextlib.suppress(ConnectionError):
                     connection.request(method, path, data, {"content-type": media})
