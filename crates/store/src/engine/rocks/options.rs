@@ -98,7 +98,7 @@ pub(super) fn database(settings: &Settings, create: bool) -> Options {
 
     options.set_write_buffer_manager(&settings.memory.buffers);
     options.set_max_background_jobs(settings.background_jobs.into());
-    options.set_max_open_files(settings.open_files.into());
+    limit_open_files(&mut options, settings.open_files);
     options.set_skip_stats_update_on_db_open(true);
     // Writes files back as they grow, so that a flush does not end in one long fsync.
     options.set_bytes_per_sync(1 << 20);
@@ -120,11 +120,19 @@ pub(super) fn read_only(settings: &Settings) -> Options {
     options.set_track_and_verify_wals_in_manifest(true);
     // Nothing that it holds is shown.
     options.set_wal_recovery_mode(DBRecoveryMode::SkipAnyCorruptedRecord);
-    options.set_max_open_files((settings.open_files / 4).max(16).into());
+    limit_open_files(&mut options, (settings.open_files / 4).max(16));
     options.set_skip_stats_update_on_db_open(true);
     options.set_log_level(LogLevel::Fatal);
     options.set_keep_log_file_num(1);
     options
+}
+
+fn limit_open_files(options: &mut Options, files: u16) {
+    options.set_max_open_files(files.into());
+    // RocksDB divides the limit among 64 shards. Two files that share a shard with room for one are reopened for every lookup.
+    if files < 1024 {
+        options.set_table_cache_num_shard_bits(0);
+    }
 }
 
 /// The families as RocksDB is to open them; its own is for the marks of flushes, a few bytes.

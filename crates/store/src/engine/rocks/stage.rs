@@ -57,7 +57,7 @@ impl DiskRecords {
             memory: Memory::new(CACHE_BYTES, BUFFER_BYTES),
             // Committed commands may use the reserve, except for a part that keeps the Raft log writable.
             reserve_bytes: parent.settings.reserve_bytes / 8,
-            open_files: 64,
+            open_files: 128,
             is_short_lived: true,
             ..Settings::default()
         };
