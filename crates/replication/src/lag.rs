@@ -154,13 +154,15 @@ impl LagMeter {
     }
 
     /// Source time as of which all of an origin's entries are applied here, which has the first `has` of them.
-    fn fresh_of(&self, origin: ReplicaId, has: u64) -> Option<u64> {
+    fn fresh_of(&self, origin: ReplicaId, has: u64, offset_ms: i64) -> Option<u64> {
         let marks = self.marks.iter();
         let applied = marks.take_while(|(_, announced)| announced.get(origin) <= has);
         let fresh_ms = applied.last().map(|mark| mark.0).or(self.fresh_ms)?;
         let is_inherited = has < self.inherited.get(origin);
         let delivered_ms = self.delivered_ms.get(&origin).filter(|_| is_inherited);
-        Some(delivered_ms.map_or(fresh_ms, |ms| fresh_ms.min(*ms)))
+        // Either end's clock may be wrong, so an entry is only as old as both say.
+        let ahead_ms = u64::try_from(offset_ms).unwrap_or(0);
+        Some(delivered_ms.map_or(fresh_ms, |ms| fresh_ms.min(ms.saturating_add(ahead_ms))))
     }
 
     /// The lag now. `applied` is this region's vector, `offset_ms` the source's clock minus this one's.
@@ -183,7 +185,7 @@ impl LagMeter {
             let entries = seq.checked_sub(has).filter(|entries| *entries > 0)?;
             Some(OriginLag {
                 origin,
-                time: since(self.fresh_of(origin, has)?),
+                time: since(self.fresh_of(origin, has, offset_ms)?),
                 entries,
             })
         };
@@ -310,14 +312,30 @@ mod tests {
     fn a_backlog_that_is_older_than_the_meter_has_the_age_of_its_entries() {
         let mut meter = meter(Carries::OwnEntries);
         meter.on_heartbeat(&beat(600_000, &[(A, 9)]), at(600_020));
-        meter.on_delivered(A, WALL + 100);
+        meter.on_delivered(A, WALL);
         assert_eq!(read(&meter, &[(A, 2)], 601_000), (Some(601_000), 7));
-        meter.on_delivered(A, WALL + 500_100);
+        meter.on_delivered(A, WALL + 500_000);
         assert_eq!(read(&meter, &[(A, 8)], 602_000), (Some(102_000), 1));
         // Heartbeats date all later entries, so the idle time before a write is not lag.
         meter.on_applied(&vector(&[(A, 9)]));
         meter.on_heartbeat(&beat(602_000, &[(A, 10)]), at(602_020));
         assert_eq!(read(&meter, &[(A, 9)], 603_000), (Some(3000), 1));
+    }
+
+    #[test]
+    fn a_clock_that_is_ahead_at_either_end_does_not_age_a_backlog() {
+        for (source_ahead_ms, target_ahead_ms) in [(3_600_000, 0), (0, 3_600_000)] {
+            let (mut meter, now) = (meter(Carries::Everything), at(target_ahead_ms));
+            let heartbeat = Heartbeat {
+                source_ms: WALL + source_ahead_ms,
+                ..beat(0, &[(B, 9)])
+            };
+            meter.on_heartbeat(&heartbeat, now);
+            meter.on_delivered(B, WALL - 2000);
+            let offset_ms = signed(source_ahead_ms) - signed(target_ahead_ms);
+            let lag = meter.read(&vector(&[(B, 1)]), offset_ms, None, now);
+            assert_eq!(lag.time, Some(Duration::from_secs(2)));
+        }
     }
 
     /// What a meter says that forgets nothing: the last heartbeat whose vector is applied.
