@@ -164,6 +164,16 @@ impl Hedging {
             .is_some_and(|path| path.meter.is_full(now))
     }
 
+    /// The nearest of `links` that supports speed tests. The choice is stable while a link is full, so the cost of tests does not
+    /// grow with the number of regions.
+    pub(crate) fn nearest_testable(&self, links: impl Iterator<Item = LinkId>) -> Option<LinkId> {
+        let round_trips = links.filter_map(|link| {
+            let path = self.paths.get(&link).filter(|path| path.sends_padding)?;
+            Some((path.round_trip.unwrap_or(Duration::MAX), link))
+        });
+        round_trips.min().map(|(_, link)| link)
+    }
+
     /// Whether an origin's entries have recently been awaited from a busy link.
     pub(crate) fn awaits(&self, origin: ReplicaId) -> bool {
         self.waits.contains_key(&origin)

@@ -534,10 +534,10 @@ impl Inbox {
     fn urgent_gap(&self, now: Duration) -> Option<Gap> {
         let (origin, routes) = (self.urgent_origin?, &self.routes);
         let next = Dot::new(origin, self.scheduled.get(origin) + 1);
-        let link = routes
+        let others = routes
             .having(next)
-            .filter(|link| routes.carriers(next).all(|carrier| carrier != *link))
-            .max_by_key(|link| routes.last_announced(*link, origin))?;
+            .filter(|link| routes.carriers(next).all(|carrier| carrier != *link));
+        let link = self.hedging.nearest_testable(others)?;
         let gap = Gap {
             origin,
             from: next.seq,

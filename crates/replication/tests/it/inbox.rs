@@ -573,6 +573,26 @@ fn without_a_dependency_only_an_urgent_origin_is_requested_from_a_faster_link() 
 }
 
 #[test]
+fn an_urgent_origin_is_requested_from_neither_an_untestable_nor_a_distant_link() {
+    for (is_testable, round_trip_ms) in [(false, 10), (true, 300)] {
+        let mut inbox = Inbox::new(VersionVector::new(), InboxLimits::default());
+        let third = LinkId(30);
+        inbox.open(FROM_A, A, Carries::OwnEntries, &[]);
+        for (link, source) in [(FROM_B, B), (third, ReplicaId(3))] {
+            inbox.open(link, source, Carries::OwnEntries, &[]);
+            announce_backlog(&mut inbox, link, A);
+        }
+        if is_testable {
+            inbox.allow_speed_tests(third);
+        }
+        inbox.on_round_trip(third, ms(round_trip_ms), ms(0));
+        inbox.set_urgent_origin(Some(A));
+        let said = beside_a_backlog(&mut inbox, 10);
+        assert!(matches!(said, Some(Upstream::Want(_))), "{said:?}");
+    }
+}
+
+#[test]
 fn a_direct_link_takes_over_from_a_busy_relay_only_if_it_is_faster() {
     for (test_ms, takes_over) in [(120, false), (10, true)] {
         let mut inbox = Inbox::new(VersionVector::new(), InboxLimits::default());
