@@ -81,7 +81,7 @@ def redis(*commands: list[object]) -> Request:
         return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
 
     # Parsing the replies would cost more than serving them. A final PING marks their end, and no value starts with a minus sign.
-    data = b"".join(map(encode, [*commands, ["PING"]]))
+    data = b"".join(map(encode, commands)) + encode(["PING"])
 
     def send(node: Node) -> bool:
         with contextlib.suppress(ConnectionError), socket.create_connection(("127.0.0.1", node.redis_port), TIMEOUT_SECONDS) as stream:

@@ -103,8 +103,10 @@ def restart_and_verify(program: str, nodes: list[Node]) -> str:
         node.restart()
     wait_for_replication(nodes)
     command = [program, "verify", "--timeout", f"{TIMEOUT_SECONDS}s"]
-    done = subprocess.run(command, env={"ATOLL_SERVER": nodes[0].url}, capture_output=True, check=False)
-    return row("restart and verify", "", "", "", "", *last_cells(nodes, began, [str(done)] if done.returncode else []))
+    done = subprocess.run(command, env={"ATOLL_SERVER": nodes[0].url}, capture_output=True, text=True, check=False)
+    # The command lists the nodes whose stored records it has compared.
+    is_equal = done.returncode == 0 and all(node.name in done.stdout for node in nodes)
+    return row("restart and verify", "", "", "", "", *last_cells(nodes, began, [] if is_equal else [repr(done.stdout[-1000:] + done.stderr)]))
 
 
 def make_conflicts(nodes: list[Node], routes: workloads.Routes, shrink: int) -> str:

@@ -4,11 +4,11 @@ use std::cmp::Ordering;
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use atoll_api::http::{KeyItem, KeyRef, ListPage, ListQuery, ReadItem, ReadRequest};
-use atoll_client::{Client, ReadOptions};
+use atoll_api::http::{KeyItem, KeyRef, ListPage, ListQuery, ReadItem, ReadRequest, Reason};
+use atoll_client::{Client, ClientError, ReadOptions};
 use futures_util::future;
 
-use super::{Difference, agree};
+use super::{Compared, Difference, agree};
 use crate::failure::Failure;
 use crate::progress;
 use crate::target::Place;
@@ -17,12 +17,12 @@ const PAGE_KEYS: usize = 1000;
 /// Keys that looked different are looked at again in portions of this size.
 const RECHECK_KEYS: usize = 100;
 
-/// How many keys there are, and those that differ.
+/// Compares keys until a node lacks the memory to return a page. Also returns those that differ.
 pub(crate) async fn compare(
     places: &[Place],
     collection: &str,
     patience: Duration,
-) -> Result<(u64, Vec<Difference>), Failure> {
+) -> Result<(Compared, Vec<Difference>), Failure> {
     let bar = progress::open_ended();
     bar.set_message(format!("comparing {collection}"));
     let mut walks: Vec<_> = places
@@ -30,27 +30,38 @@ pub(crate) async fn compare(
         .map(|place| Walk::new(&place.client, collection))
         .collect();
     let (mut keys, mut suspects) = (0, Vec::new());
-    loop {
-        future::try_join_all(walks.iter_mut().map(Walk::fill)).await?;
+    let too_large = loop {
+        if let Err(error) = future::try_join_all(walks.iter_mut().map(Walk::fill)).await {
+            if error.reason() == Some(Reason::TooLarge) {
+                break true;
+            }
+            return Err(error.into());
+        }
         let smallest = walks
             .iter()
             .filter_map(Walk::key)
             .min()
             .map(ToOwned::to_owned);
-        let Some(key) = smallest else { break };
+        let Some(key) = smallest else { break false };
         let items: Vec<_> = walks.iter_mut().map(|walk| walk.take(&key)).collect();
         if items.windows(2).any(|pair| pair[0] != pair[1]) {
             suspects.push(key);
         }
         keys += 1;
         bar.inc(1);
-    }
+    };
     bar.finish_and_clear();
     let mut differences = Vec::new();
     for suspects in suspects.chunks(RECHECK_KEYS) {
         differences.extend(recheck(places, collection, suspects, patience).await?);
     }
-    Ok((keys, differences))
+    let compared = Compared {
+        collection: collection.to_owned(),
+        keys,
+        different: differences.len() as u64,
+        too_large,
+    };
+    Ok((compared, differences))
 }
 
 /// The keys of one region, page by page.
@@ -75,7 +86,7 @@ impl<'a> Walk<'a> {
         }
     }
 
-    async fn fill(&mut self) -> Result<(), Failure> {
+    async fn fill(&mut self) -> Result<(), ClientError> {
         while self.items.is_empty() && !self.is_at_end {
             let options = ReadOptions::default();
             let page = self

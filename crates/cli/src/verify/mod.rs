@@ -56,6 +56,9 @@ pub(crate) struct Compared {
     pub(crate) collection: String,
     pub(crate) keys: u64,
     pub(crate) different: u64,
+    /// A key is too large to read. From its page on, only the stored records are compared.
+    #[serde(rename = "tooLarge", skip_serializing_if = "std::ops::Not::not")]
+    too_large: bool,
 }
 
 /// Something that is not the same everywhere.
@@ -109,12 +112,8 @@ pub(crate) async fn verify(
     };
     let names = first.collections.iter().map(|known| known.name.as_str());
     for name in names.filter(|name| collection.is_none_or(|wanted| *name == wanted)) {
-        let (keys, differences) = keys::compare(places, name, patience).await?;
-        verdict.collections.push(Compared {
-            collection: name.to_owned(),
-            keys,
-            different: differences.len() as u64,
-        });
+        let (compared, differences) = keys::compare(places, name, patience).await?;
+        verdict.collections.push(compared);
         verdict.take(differences);
     }
     if verdict.collections.is_empty() && collection.is_some() {
@@ -145,6 +144,19 @@ pub(crate) async fn verify(
             nodes::Outcome::Failed(error) => verdict.stored_error = Some(error),
         }
     }
+    let has_all_records = verdict
+        .stored
+        .as_ref()
+        .is_some_and(|stored| stored.silent.is_empty());
+    if !has_all_records
+        && verdict.stored_error.is_none()
+        && verdict.collections.iter().any(|one| one.too_large)
+    {
+        verdict.stored_error = Some(
+            "a key that is too large to read requires the stored records of every region"
+                .to_owned(),
+        );
+    }
     Ok(verdict)
 }
 
@@ -165,6 +177,7 @@ impl Verdict {
                      collection,
                      keys,
                      different,
+                     too_large: _,
                  }| {
                     [
                         collection.clone(),
@@ -194,6 +207,9 @@ impl Verdict {
             for region in silent {
                 text.push_str(&format!("? Stored records not compared: {region}\n"));
             }
+        }
+        for one in self.collections.iter().filter(|one| one.too_large) {
+            text.push_str(&format!("? Responses compared only in part: {} has a key that is too large for a node to read\n", one.collection));
         }
         if let Some(error) = &self.stored_error {
             text.push_str(&format!("? Stored records not compared: {error}\n"));
