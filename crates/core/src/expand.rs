@@ -112,7 +112,8 @@ fn demand<S: ReadState>(
 ) -> Result<(), Failure<S::Error>> {
     // A plain key is present if one of its slots alone makes it so.
     let is_streamed = keyed.lens.spec.data_type.has_plain_keys();
-    let slots = if is_streamed {
+    let is_text = keyed.lens.spec.data_type == crate::DataType::Text;
+    let slots = if is_streamed || is_text {
         vec![(Path::root(), keyed.slot(&Path::root())?)]
     } else {
         keyed.all()?
@@ -127,6 +128,14 @@ fn demand<S: ReadState>(
             present = present || types::is_present(&keyed.lens, &one);
             fingerprint = view::extend_fingerprint(fingerprint, &one);
         })?;
+    } else if is_text {
+        let mut text = crate::text::Text::default();
+        keyed.each_below(&Path::root(), &mut |path, slot| {
+            let one = [(path, slot)];
+            text.add_outline(&one);
+            fingerprint = view::extend_fingerprint(fingerprint, &one);
+        })?;
+        present = text.is_present();
     }
     let (holds, problem) = match precondition {
         Precondition::Matches(tag) => (

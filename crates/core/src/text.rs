@@ -158,6 +158,16 @@ impl Text {
         Text { parts, deletes }
     }
 
+    /// Adds slots without the bytes of their updates, and in no order of time. That suffices to decide about deletes.
+    pub(crate) fn add_outline(&mut self, slots: &[(Path, Slot)]) {
+        let Text { parts, deletes } = Text::of(slots);
+        self.deletes.extend(deletes);
+        self.parts.extend(parts.into_iter().map(|part| Part {
+            update: Bytes::new(),
+            ..part
+        }));
+    }
+
     /// What has to be merged to read it, oldest first.
     #[must_use]
     pub fn parts(&self) -> &[Part] {
@@ -233,7 +243,9 @@ pub(crate) fn deleted_updates<S: ReadState>(
     {
         return Ok(VersionVector::new());
     }
-    Ok(typed(&Text::of(&state.below(&root)?).deletes))
+    let mut text = Text::default();
+    state.each_below(&root, &mut |path, slot| text.add_outline(&[(path, slot)]))?;
+    Ok(typed(&text.deletes))
 }
 
 fn typed<'a>(parts: impl IntoIterator<Item = &'a Part>) -> VersionVector {

@@ -153,7 +153,8 @@ pub fn fingerprint(slots: &[(Path, Slot)]) -> u128 {
 }
 
 /// Continues the fingerprint of a key's earlier slots.
-pub(crate) fn extend_fingerprint(earlier: u128, slots: &[(Path, Slot)]) -> u128 {
+#[must_use]
+pub fn extend_fingerprint(earlier: u128, slots: &[(Path, Slot)]) -> u128 {
     let mut hash = Hash::at(earlier);
     let mut feed = |bytes: &[u8]| hash.feed(bytes);
     for (path, slot) in slots

@@ -11,7 +11,7 @@ use crate::intent::{Action, Intent, Rejection};
 use crate::path::Path;
 use crate::piece;
 use crate::state::ReadState;
-use crate::writer::{Keyed, Writes};
+use crate::writer::{Failure, Keyed, Writes};
 
 /// An origin uses so many paths again and again, so that a scan passes few that were deleted.
 const PLACES: u64 = 256;
@@ -88,7 +88,7 @@ impl Change {
 
     /// The root slot is marked as long as there are deletes, so that an update need not look for any.
     pub(crate) fn delete<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
-        let text = Text::of(&keyed.all()?);
+        let text = outline(keyed)?;
         if !text.is_present() {
             return Ok(Vec::new());
         }
@@ -129,10 +129,19 @@ impl Notice {
     }
 }
 
+/// The text without its content, which may not fit into memory.
+fn outline<S: ReadState>(keyed: &Keyed<'_, S>) -> Result<Text, Failure<S::Error>> {
+    let mut text = Text::of(&[(Path::root(), keyed.slot(&Path::root())?)]);
+    keyed.each_below(&Path::root(), &mut |path, slot| {
+        text.add_outline(&[(path, slot)]);
+    })?;
+    Ok(text)
+}
+
 fn add<S: ReadState>(keyed: &Keyed<'_, S>, update: &Bytes) -> Writes<S> {
     let mut writes = Vec::new();
     if !keyed.slot(&Path::root())?.siblings.is_empty() {
-        let text = Text::of(&keyed.all()?);
+        let text = outline(keyed)?;
         if text.is_deleted() {
             return Err(Rejection::PreconditionFailed(Text::DELETED.into()).into());
         }
@@ -151,7 +160,7 @@ fn add<S: ReadState>(keyed: &Keyed<'_, S>, update: &Bytes) -> Writes<S> {
 
 /// An update that no delete has seen.
 fn restore<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
-    let text = Text::of(&keyed.all()?);
+    let text = outline(keyed)?;
     if !text.is_deleted() {
         return Ok(Vec::new());
     }

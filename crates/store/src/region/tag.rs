@@ -2,7 +2,7 @@
 
 use atoll_core::intent::{Action, Intent, Precondition};
 use atoll_core::state::{ReadState, SlotName};
-use atoll_core::{DataType, Entry, Path, SlotWrite, view};
+use atoll_core::{DataType, Entry, Path, Slot, SlotWrite, view};
 
 use super::Work;
 use crate::error::StoreError;
@@ -35,19 +35,29 @@ impl Work<'_> {
             Some(SlotWrite::Assign { path, creates: true, clear: false, .. }) if path.is_root()
         );
         let mut slots = vec![(Path::root(), self.tx.slot(&root)?)];
-        if is_new && operation.context.is_none() {
+        let is_at_hand = is_new && operation.context.is_none();
+        if is_at_hand {
             // All that a new Document has is at hand.
             for path in operation.writes[1..].iter().map(SlotWrite::path) {
                 slots.push((path.clone(), self.tx.slot(&root.at(path.clone()))?));
             }
             slots.sort_unstable_by(|a, b| a.0.cmp(&b.0));
-        } else if !spec.data_type.is_one_slot() {
-            slots.extend(self.tx.below(&root)?);
         }
-        let has_seen_all = operation.context.as_ref().is_none_or(|context| {
-            let mut versions = slots.iter().flat_map(|(_, slot)| &slot.siblings);
-            versions.all(|version| version.dot == entry.dot || context.covers(version.dot))
-        });
-        Ok(has_seen_all.then(|| view::fingerprint(&slots)))
+        let is_seen = |slots: &[(Path, Slot)]| {
+            operation.context.as_ref().is_none_or(|context| {
+                let mut versions = slots.iter().flat_map(|(_, slot)| &slot.siblings);
+                versions.all(|version| version.dot == entry.dot || context.covers(version.dot))
+            })
+        };
+        let (mut has_seen_all, mut tag) = (is_seen(&slots), view::fingerprint(&slots));
+        if !is_at_hand && !spec.data_type.is_one_slot() {
+            // The key may not fit into memory.
+            self.tx.each_below(&root, &mut |path, slot| {
+                let one = [(path, slot)];
+                has_seen_all &= is_seen(&one);
+                tag = view::extend_fingerprint(tag, &one);
+            })?;
+        }
+        Ok(has_seen_all.then_some(tag))
     }
 }

@@ -20,10 +20,17 @@ use crate::types::parse::{Fields, json_content};
 use crate::view;
 use crate::writer::{Failure, Keyed, Writes};
 
+/// A shorter value takes less memory than its slot.
+const LONG_VALUE_BYTES: usize = 128;
+
 /// Makes the document equal to `fields`.
 pub(super) fn put<S: ReadState>(keyed: &Keyed<'_, S>, fields: &Fields) -> Writes<S> {
     let is_new = keyed.slot(&Path::root())?.siblings.is_empty();
-    let stored = if is_new { Vec::new() } else { keyed.all()? };
+    let stored = if is_new {
+        Vec::new()
+    } else {
+        stored_for(keyed, fields)?
+    };
     let mut edit = Edit::new(keyed, Some(&stored));
     edit.object(&edit.field(Path::root(), None)?, fields)?;
     Ok(edit.writes)
@@ -53,7 +60,7 @@ pub(super) fn delete<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
 
 struct Edit<'a, S> {
     keyed: &'a Keyed<'a, S>,
-    /// For a PUT: all slots of the key, in path order.
+    /// For a PUT: the result of [`stored_for`], in path order.
     whole: Option<&'a [(Path, Slot)]>,
     /// Otherwise `null` removes a field.
     stores_null: bool,
@@ -283,8 +290,45 @@ impl<'a, S: ReadState> Edit<'a, S> {
     }
 
     fn sees_below(&self, field: &Field<'_>) -> Result<bool, Failure<S::Error>> {
-        let below = self.keyed.below(&field.path)?;
-        Ok(below.iter().any(|(_, slot)| self.keyed.sees_live(slot)))
+        let mut found = false;
+        self.keyed.each_below(&field.path, &mut |_, slot| {
+            found |= self.keyed.sees_live(&slot);
+        })?;
+        Ok(found)
+    }
+}
+
+/// All slots of the key. Those that a PUT does not name can only be removed, so their values, which may not fit into memory, are emptied.
+fn stored_for<S: ReadState>(
+    keyed: &Keyed<'_, S>,
+    wanted: &Fields,
+) -> Result<Vec<(Path, Slot)>, Failure<S::Error>> {
+    let mut slots = vec![(Path::root(), keyed.slot(&Path::root())?)];
+    keyed.each_below(&Path::root(), &mut |path, mut slot| {
+        let is_long = |version: &Version| version.content.value_bytes() > LONG_VALUE_BYTES;
+        if slot.siblings.iter().any(is_long) && !names(wanted, path.as_bytes()) {
+            // Any slice of the record would keep all of it in memory.
+            slot.inline_history = Default::default();
+            for version in &mut slot.siblings {
+                version.provenance.keeps = Keeps::Nothing;
+                if let Content::Value(value) = &mut version.content {
+                    *value = Value::json("");
+                }
+            }
+        }
+        slots.push((path, slot));
+    })?;
+    Ok(slots)
+}
+
+/// Whether `wanted` has a field at an encoded path.
+fn names(wanted: &Fields, path: &[u8]) -> bool {
+    let Some((name, deeper)) = read_segment(path) else {
+        return true;
+    };
+    match wanted.get(&*String::from_utf8_lossy(&name)) {
+        Some(Json::Object(inner)) if !deeper.is_empty() => names(inner, deeper),
+        found => found.is_some() && deeper.is_empty(),
     }
 }
 
@@ -302,4 +346,18 @@ fn left_out<'a>(
         (deeper.is_empty() && !wanted.contains_key(&*String::from_utf8_lossy(&name)))
             .then_some(field)
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_put_names_exactly_its_own_fields() {
+        let wanted: Fields = serde_json::from_str(r#"{"a":{"b":null},"c":[1]}"#).unwrap();
+        let is_named =
+            |pointer: &str| names(&wanted, Path::from_pointer(pointer).unwrap().as_bytes());
+        assert_eq!(["/a", "/a/b", "/c"].map(is_named), [true; 3]);
+        assert_eq!(["/b", "/a/c", "/a/b/c", "/c/0"].map(is_named), [false; 4]);
+    }
 }
