@@ -145,6 +145,10 @@ impl<M: LinkMessage> Decoder<M> {
         }
     }
 
+    pub(crate) fn decompress_with(&mut self, run: RunSized) {
+        self.unzstd.1 = Some(run);
+    }
+
     /// More bytes arrived.
     pub fn push(&mut self, chunk: &[u8]) {
         self.buffer.extend_from_slice(chunk);
@@ -240,9 +244,12 @@ impl Zstd {
     }
 }
 
+/// Calls a function once, which will produce so many bytes. A driver can thus keep long calls from delaying its other tasks.
+pub(crate) type RunSized = Box<dyn Fn(usize, &mut dyn FnMut()) + Send + Sync>;
+
 /// A decompressor kept between batches, for the same reason.
 #[derive(Default)]
-pub struct Unzstd(Option<zstd::bulk::Decompressor<'static>>);
+pub struct Unzstd(Option<zstd::bulk::Decompressor<'static>>, Option<RunSized>);
 
 impl Unzstd {
     /// Unpacks to exactly `plain_bytes`.
@@ -261,7 +268,13 @@ impl Unzstd {
             Some(zstd) => zstd,
             none => none.insert(zstd::bulk::Decompressor::new().map_err(unpack)?),
         };
-        let plain = zstd.decompress(squeezed, plain_bytes).map_err(unpack)?;
+        let mut plain = Ok(Vec::<u8>::new());
+        let mut decompress = || plain = zstd.decompress(squeezed, plain_bytes);
+        match &self.1 {
+            Some(run) => run(plain_bytes, &mut decompress),
+            None => decompress(),
+        }
+        let plain = plain.map_err(unpack)?;
         if plain.len() != plain_bytes {
             return Err(BadLinkFrame::Malformed(
                 "a batch does not match its declared length".into(),

@@ -270,6 +270,14 @@ impl<M: LinkMessage> Default for Receiver<M> {
 }
 
 impl<M: LinkMessage> Receiver<M> {
+    /// Decompresses all further batches within `run`.
+    pub fn decompress_with(
+        &mut self,
+        run: impl Fn(usize, &mut dyn FnMut()) + Send + Sync + 'static,
+    ) {
+        self.batches.decompress_with(Box::new(run));
+    }
+
     /// Adds bytes from the connection.
     pub fn push(&mut self, chunk: &[u8]) {
         if self.decompressor.is_some() {

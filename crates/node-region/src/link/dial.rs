@@ -211,6 +211,8 @@ impl Dial {
         let failover_after = self.node.host.config.failover_after.as_duration();
         let silence_max = failover_after.clamp(SILENCE_MAX.0, SILENCE_MAX.1);
         let mut receiver = Box::<Receiver<Downstream>>::default();
+        let work = self.node.host.surroundings.work;
+        receiver.decompress_with(move |bytes, decompress| work.run_sized(bytes, decompress));
         let opened = Event::Opened {
             from: from(),
             link,

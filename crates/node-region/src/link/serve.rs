@@ -423,21 +423,26 @@ impl Log for RegionLog<'_> {
             }
             goes_on
         };
+        let work = self.node.host.surroundings.work;
         match self.node.raft.published.tail(from, max_bytes) {
             Some(recent) => {
-                for arrival in recent {
-                    if !show(arrival) {
-                        break;
+                let largest = recent.iter().map(|arrival| arrival.frame.len()).max();
+                work.run_sized(largest.unwrap_or_default(), || {
+                    for arrival in recent {
+                        if !show(arrival) {
+                            break;
+                        }
                     }
-                }
+                });
             }
-            None => self.node.raft.log.read(from, &mut show)?,
+            None => work.run_here(|| self.node.raft.log.read(from, &mut show))?,
         }
         Ok(next)
     }
 
     fn entry(&self, dot: Dot) -> Result<Option<Bytes>, StoreError> {
-        let arrival = self.node.raft.log.entry(dot)?;
+        let work = self.node.host.surroundings.work;
+        let arrival = work.run_here(|| self.node.raft.log.entry(dot))?;
         let arrival = arrival.filter(|arrival| arrival.index <= self.last);
         Ok(arrival.map(|arrival| arrival.frame))
     }

@@ -60,6 +60,24 @@ fn an_older_peer_receives_exactly_the_plain_frames() {
 }
 
 #[test]
+fn the_driver_runs_decompression_and_learns_the_plain_size() {
+    let message = Downstream::Batch(Batch {
+        min_reader: 1,
+        count: 1,
+        entries: vec![0_u8; 100_000].into(),
+    });
+    let (report, sizes) = std::sync::mpsc::sync_channel::<usize>(1);
+    let mut receiver = Receiver::<Downstream>::default();
+    receiver.decompress_with(move |bytes, decompress| {
+        report.try_send(bytes).unwrap();
+        decompress();
+    });
+    receiver.push(&Encoder::new().encode(&message));
+    assert!(matches!(receiver.next_input(), Ok(Some(Input::Message(read))) if read == message));
+    assert_eq!(sizes.try_recv(), Ok(100_000));
+}
+
+#[test]
 fn the_record_format_is_stable() {
     let mut sender = switched();
     sender.on_signal(Signal::Mark, Duration::ZERO);
