@@ -4,7 +4,8 @@
 //! memory in use discards what it has loaded, and queues for a larger reservation. A waiting read thus holds no memory.
 
 use std::ops::{Bound, ControlFlow};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use bytes::Bytes;
 
@@ -25,6 +26,9 @@ const ROW_BYTES: usize = 32;
 pub(crate) const VALUE_COPIES: usize = 4;
 /// The memory for a full page of results.
 const RESPONSE_BYTES: usize = 48 << 20;
+/// How often a job tries to get the memory for a read, and its pause after each attempt.
+const JOB_ATTEMPTS: usize = 60;
+const JOB_PAUSE: Duration = Duration::from_secs(1);
 
 /// How much of what a read has loaded stays in memory.
 #[derive(Clone, Copy)]
@@ -107,9 +111,36 @@ impl Data {
         })
         .await
     }
+
+    /// Like [`Data::long_read`], for a job, which waits longer. `read` chooses what is [`Metered`], so it can include another engine.
+    pub(crate) async fn read_for_job<T: Send + 'static>(
+        &self,
+        retains: Retains,
+        read: impl Fn(&dyn Read, &Meter) -> Result<T, StoreError> + Send + Sync + 'static,
+    ) -> Result<T, DataError> {
+        let (read, mut bytes) = (Arc::new(read), 0_usize);
+        for _ in 0..JOB_ATTEMPTS {
+            let reservation = self.memory().reserve(Pool::Reads, bytes).await;
+            let (meter, read) = (Meter::new(reservation, retains, true), Arc::clone(&read));
+            let attempt = self.run(move |data| {
+                let found = data.snapshot(|state| read(state, &meter));
+                match meter.shortage() {
+                    None => Ok(Some(found?.0)),
+                    Some((MemoryError::Busy, _)) => Ok(None),
+                    Some((error, _)) => Err(data.memory().reject(Pool::Reads, error).into()),
+                }
+            });
+            if let Some(found) = attempt.await? {
+                return Ok(found);
+            }
+            bytes = self.memory().capacity(Pool::Reads);
+            tokio::time::sleep(JOB_PAUSE).await;
+        }
+        Err(self.memory().reject(Pool::Reads, MemoryError::Busy).into())
+    }
 }
 
-struct Meter(Mutex<Usage>);
+pub(crate) struct Meter(Mutex<Usage>);
 
 struct Usage {
     reservation: Reservation,
@@ -180,7 +211,7 @@ fn cost(key: &[u8], value: &[u8]) -> usize {
     }
 }
 
-struct Metered<'a>(&'a dyn Read, &'a Meter);
+pub(crate) struct Metered<'a>(pub(crate) &'a dyn Read, pub(crate) &'a Meter);
 
 impl Read for Metered<'_> {
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures_util::FutureExt as _;
 
 use atoll_api::http::{Job, JobOptions, Reason, RestoreMode, RestoreRequest, Restored};
 use atoll_api::manifest::{ArchiveUrl, Moment};
@@ -20,6 +21,8 @@ use super::reverting::{self, Change, Newer, Shown};
 use super::scratch::Scratch;
 use super::writing_back::{KeyWrite, WritingBack};
 use crate::Data;
+use crate::metered::{Meter, Metered, Retains};
+use atoll_node_host::memory::Pool;
 use atoll_node_region::backup::jobs::{Failure, Kind, Progress};
 
 /// Keys of each side that are compared at once. What differs among them is one write.
@@ -337,6 +340,7 @@ impl Restore {
             ..now
         };
         let prefix = self.request.prefix.clone().unwrap_or_default().into();
+        let first = String::from_utf8_lossy(&start).into_owned();
         let bounds = PageBounds {
             prefix,
             start,
@@ -351,20 +355,35 @@ impl Restore {
             Arc::clone(&catalog),
             collection.clone(),
         );
-        let read = inner.raft().read_aside(move |engine| {
+        // A text is read again, under its own reservation.
+        let is_text = now.spec.data_type == DataType::Text;
+        let retains = if is_text {
+            Retains::Response
+        } else {
+            Retains::UpTo(usize::MAX)
+        };
+        let read = self.data.read_for_job(retains, move |live, meter| {
             declared.lens(&name).map_or(Ok(Page::default()), |lens| {
-                engine.snapshot(|live| page(&old, live, &lens, &bounds))
+                page(&old, live, meter, &lens, &bounds)
             })
         });
-        let (keys, next) = read
-            .await
-            .map_err(|why| Failure::new(Reason::StorageFailed, why))?;
+        let (keys, next) = read.boxed().await.map_err(|error| {
+            let cause = std::error::Error::source(&error)
+                .map_or_else(|| error.to_string(), ToString::to_string);
+            Failure::new(
+                error.reason(),
+                format!("cannot load the keys of {collection} from {first:?} on: {cause}"),
+            )
+        })?;
+        let bytes = if is_text { 0 } else { held_bytes(&keys) };
+        let _memory = self.data.memory().charge(Pool::Reads, bytes);
         let mut writes = Vec::new();
         for (key, (mut old, mut live)) in keys {
             let seen = view::fingerprint(&live);
             let is_newer = (self.newer.is_in(&live) || past.later.contains(collection, &key)?)
                 && !self.newer.is_unedited_text(now.spec.data_type, &live);
-            if now.spec.data_type == DataType::Text {
+            if is_text {
+                drop((old, live));
                 Box::pin(self.restore_text(past, collection, key, is_newer, writing)).await?;
                 continue;
             }
@@ -410,10 +429,18 @@ impl Restore {
     }
 }
 
+/// Until a page is written, its values are held as stored or rendered, and as intents.
+fn held_bytes(keys: &BTreeMap<Key, (Slots, Slots)>) -> usize {
+    keys.values()
+        .map(|(old, live)| 2 * query::size_of(old) + query::size_of(live))
+        .sum()
+}
+
 /// The keys that are present on either side, as far as both pages go.
 fn page(
     scratch: &Scratch,
     live: &dyn Read,
+    meter: &Meter,
     lens: &Lens<'_>,
     bounds: &PageBounds,
 ) -> Result<Page, StoreError> {
@@ -423,8 +450,8 @@ fn page(
         ..*lens
     };
     let ((old, old_next), (new, new_next)) = (
-        kinds::page(&**region.engine(), &then, bounds)?,
-        kinds::page(live, lens, bounds)?,
+        kinds::page(&Metered(&**region.engine(), meter), &then, bounds)?,
+        kinds::page(&Metered(live, meter), lens, bounds)?,
     );
     let next = old_next.into_iter().chain(new_next).min();
     let mut keys: BTreeMap<Key, (Slots, Slots)> = old
@@ -435,7 +462,7 @@ fn page(
         keys.entry(key).or_default().1 = slots;
     }
     keys.retain(|key, _| next.as_ref().is_none_or(|next| key < next));
-    // A key that is absent has its tombstones.
+    // A key that is absent has its tombstones, which the scan has already metered.
     for (key, (_, now)) in keys.iter_mut().filter(|(_, (_, now))| now.is_empty()) {
         *now = query::slots(live, &lens.spec.name, key)?;
         expiry::hide(now, || bounds.now_ms);
