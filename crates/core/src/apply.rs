@@ -4,7 +4,9 @@
 //! the entry itself is not.
 
 mod bulk;
+mod deferral;
 
+pub use self::deferral::Deferral;
 use crate::conflict::{self, Seen};
 use crate::content::{Class, Content};
 use crate::counter::{Discount, Floor, Fraction, Position};
@@ -115,6 +117,9 @@ impl EntryWrite<'_> {
             let root = self.operation.slot(&Path::root());
             let slot = state.slot(&root)?;
             self.put_with_trace(state, &root, slot)?;
+        }
+        if let Some(fresh) = state.defer(*self, index)? {
+            return Ok(conflicts + fresh);
         }
         if self.operation.writes.len() >= BULK_INSERTS_MIN.min(state.bulk_deletes_min()) {
             return Ok(conflicts + self.apply_many(state, index)?);

@@ -249,6 +249,19 @@ pub trait WriteState: ReadState {
         Ok(vec![false; paths.len()])
     }
 
+    /// Precedes the slot writes of every operation. The store may take them over with a [`Deferral`](crate::apply::Deferral), and then
+    /// returns the number of new ledger rows. `index` is as in [`EntryWrite::apply`].
+    ///
+    /// # Errors
+    /// When the storage fails.
+    fn defer(
+        &mut self,
+        _write: EntryWrite<'_>,
+        _index: &mut u32,
+    ) -> Result<Option<usize>, Self::Error> {
+        Ok(None)
+    }
+
     /// Stores a slot; an empty one is removed.
     fn put_slot(&mut self, at: &SlotName, slot: Slot);
 

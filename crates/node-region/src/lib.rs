@@ -25,6 +25,7 @@ mod clock_guard;
 mod clock_witnesses;
 mod collections;
 pub mod comparing;
+mod deferred_deletes;
 mod dropping;
 pub mod ephemeral;
 pub mod escrow;

@@ -10,9 +10,9 @@ use crate::link::inbound::Inbound;
 use crate::node::LocalRegion;
 use crate::on_leading::lead;
 use crate::{
-    backup, clock_guard, clock_witnesses, comparing, dropping, ephemeral, escrow, expiry, level,
-    majority, members, nodes, pacing, recovery, retention, revisions, rollback, rules, status,
-    two_stores, wellbeing,
+    backup, clock_guard, clock_witnesses, comparing, deferred_deletes, dropping, ephemeral, escrow,
+    expiry, level, majority, members, nodes, pacing, recovery, retention, revisions, rollback,
+    rules, status, two_stores, wellbeing,
 };
 use atoll_node_host::{chores, spare_worker};
 use atoll_node_raft::proposer;
@@ -86,6 +86,7 @@ impl LocalRegion {
         self.chore("repair", comparing::judging::drive(self.comparing.clone()));
         self.chore("keep-rules", rules::drive(me()));
         self.chore("agree", majority::drive(self.consensus.clone()));
+        self.chore("finish-deletes", deferred_deletes::drive(me()));
         self.chore("clear-dropped", dropping::drive(me()));
         self.chore("reclaim-dropped", dropping::reclaim(me()));
         self.chore("keep-revisions", revisions::drive(me()));

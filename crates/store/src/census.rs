@@ -13,6 +13,7 @@ use crate::engine::{Family, Read, flow};
 use crate::records::index::end_of;
 use crate::records::{slot, slot_key};
 use crate::revisions::{self, Span};
+use crate::visible::Visible;
 use crate::{StoreError, kinds};
 
 const STEP_BYTES: usize = 2 << 20;
@@ -46,7 +47,7 @@ impl Census {
         let prefix = slot_key::collection_prefix(name);
         let (to, from) = (end_of(&prefix), self.next.take().unwrap_or(prefix));
         let (mut bytes, mut composite, mut outcome) = (0, Vec::new(), Ok(()));
-        read.scan_uncached(
+        Visible::of_type(read, data_type)?.scan_uncached(
             Family::State,
             Bound::Included(&from),
             Bound::Excluded(&to),

@@ -17,8 +17,8 @@ use atoll_core::resolver::Resolver;
 use atoll_core::rights::Transfer;
 use atoll_core::wire::{self, EntryFrame, pb};
 use atoll_core::{
-    CollectionSpec, DeclaredTopology, IdempotencyKey, Level, MemberChange, ReplicaId, Timestamp,
-    TraceContext, VersionVector,
+    CollectionName, CollectionSpec, DeclaredTopology, IdempotencyKey, Key, Level, MemberChange,
+    ReplicaId, Timestamp, TraceContext, VersionVector,
 };
 
 pub use self::upkeep::Upkeep;
@@ -186,6 +186,13 @@ impl Request {
             request: None,
             seen: None,
         })
+    }
+
+    /// The keys that it reads or writes.
+    pub(crate) fn keys(&self) -> impl Iterator<Item = (&CollectionName, &Key)> {
+        self.intents
+            .iter()
+            .map(|intent| (&intent.collection, &intent.key))
     }
 
     /// Whether it writes nothing.

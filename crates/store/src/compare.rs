@@ -29,7 +29,7 @@ use crate::engine::{Family, Read};
 use crate::error::StoreError;
 use crate::part::{self, Part, Size};
 use crate::records::difference::Difference;
-use crate::records::{slot, slot_key};
+use crate::records::{deferred, slot, slot_key};
 use crate::transaction::Transaction;
 use crate::{log, query};
 
@@ -133,13 +133,47 @@ impl Records {
         let part = Part::read_uncached(read, Family::State, &from, &to, CHUNK)?;
         let (keys, values) = part.pairs.into_iter().unzip();
         let vector = (&query::applied(read)?.vector).into();
-        Ok(Records {
+        let mut records = Records {
             from,
             to: part.next.unwrap_or(to),
             vector,
             keys,
             values,
-        })
+        };
+        if deferred::exist(read)? {
+            records.apply_deferred(read)?;
+        }
+        Ok(records)
+    }
+
+    /// Applies the slices of deferred deletes in memory, because the vector already covers them.
+    fn apply_deferred(&mut self, read: &dyn Read) -> Result<(), StoreError> {
+        let (stored, end) = (self.clone().decode()?, deferred::slice_key(&self.to));
+        let (mut excerpt, one) = (
+            stored.clone(),
+            Size {
+                records: 1,
+                ..CHUNK
+            },
+        );
+        let mut next = Some(Bytes::from(deferred::slice_key(&self.from)));
+        while let Some(from) = next {
+            let part = Part::read_uncached(read, Family::Meta, &from, deferred::END, one)?;
+            let Some((key, frame)) = part.pairs.first() else {
+                break;
+            };
+            excerpt.apply(&wire::decode_entry(frame)?);
+            next = part.next.filter(|_| key[..] < end[..]);
+        }
+        for (key, value) in self.keys.iter().zip(&mut self.values) {
+            if let Some(changed) = excerpt.get(key)
+                && !changed.is_damaged
+                && stored.get(key) != Some(changed)
+            {
+                *value = slot::encode_checked(changed).into();
+            }
+        }
+        Ok(())
     }
 
     /// The same without its slots.

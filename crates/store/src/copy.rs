@@ -20,8 +20,8 @@ use crate::error::StoreError;
 use crate::part::{END, Part, Size};
 pub use crate::records::recovery::{Head, Position};
 use crate::records::{
-    BadRecord, applied, claims, collections, damaged, due, expiry, forgotten, idempotency, level,
-    numbers, retained, topology,
+    BadRecord, applied, claims, collections, damaged, deferred, due, expiry, forgotten,
+    idempotency, level, numbers, retained, topology,
 };
 
 const KIND: &str = "state copy";
@@ -52,7 +52,7 @@ pub(crate) enum Keys {
     Arrivals,
 }
 
-pub(crate) const SECTIONS: [Section; 9] = [
+pub(crate) const SECTIONS: [Section; 10] = [
     Section::new(Family::State, b"", END, Keys::Shared),
     Section::new(Family::History, b"", END, Keys::Shared),
     Section::new(Family::Ledger, b"", END, Keys::Shared),
@@ -72,6 +72,8 @@ pub(crate) const SECTIONS: [Section; 9] = [
     Section::new(Family::Arrival, b"", END, Keys::Arrivals),
     Section::new(Family::Meta, numbers::PREFIX, numbers::END, Keys::Shared).since(Level::FOURTH),
     Section::new(Family::Meta, expiry::PREFIX, expiry::END, Keys::Shared).since(Level::EXPIRY),
+    Section::new(Family::Meta, deferred::PREFIX, deferred::END, Keys::Shared)
+        .since(Level::BULK_DELETES),
 ];
 /// A source of an earlier level may not know the later ones.
 fn sections_of(level: Level) -> &'static [Section] {

@@ -15,6 +15,7 @@ use crate::error::StoreError;
 use crate::part::{Part, Size};
 use crate::query::{self, Page, PageBounds, Slots};
 use crate::records::ledger_row;
+use crate::visible::Visible;
 
 /// What readers ask of a type. The defaults are those of a key that is its slots.
 pub trait Kind {
@@ -31,7 +32,12 @@ pub trait Kind {
     ) -> Result<Option<Slots>, StoreError> {
         match lens.spec.data_type.is_one_slot() {
             true => query::root(read, &lens.spec.name, key).map(Some),
-            false => query::slots_within(read, &lens.spec.name, key, bytes_max),
+            false => query::visible_slots(
+                &Visible::of_type(read, lens.spec.data_type)?,
+                &lens.spec.name,
+                key,
+                bytes_max,
+            ),
         }
     }
 

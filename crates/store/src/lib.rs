@@ -45,6 +45,7 @@ pub mod texts;
 mod transaction;
 pub mod transfer;
 pub mod violations;
+mod visible;
 
 pub use catalog::Catalog;
 pub use command::{Command, Request, Upkeep};

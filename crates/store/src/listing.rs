@@ -14,6 +14,7 @@ use crate::error::StoreError;
 use crate::kinds;
 use crate::query::{self, Slots};
 use crate::records::{forgotten, retained, slot, slot_key};
+use crate::visible::Visible;
 
 /// Bytes of slots that are read at once; the last key may go beyond.
 const BYTES_MAX: usize = 256 << 10;
@@ -164,7 +165,7 @@ impl Keys {
         }
         let to = end.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
         let (mut keys, mut added) = (Keys::default(), Ok(()));
-        read.scan_uncached(
+        Visible::new(read)?.scan_uncached(
             Family::State,
             Bound::Included(from.max(&prefix[..])),
             to,

@@ -1,6 +1,6 @@
 //! The state as Redis' commands read it ([`atoll_core::types::mixed`]).
 
-use std::cell::Cell;
+use std::cell::{Cell, OnceCell};
 
 use bytes::Bytes;
 
@@ -8,11 +8,12 @@ use atoll_core::expand::Failure;
 use atoll_core::extent::Extent;
 use atoll_core::intent::{Refusal, Rejection};
 use atoll_core::state::{BULK_DELETES_MIN, ReadState as _, SlotName, SlotPage};
-use atoll_core::types::mixed::{Draft, Fault, Keyspace, Outcome, Scope, Span, plain_string};
+use atoll_core::types::mixed::{Draft, Fault, Keyspace, Kind, Outcome, Scope, Span, plain_string};
 use atoll_core::view::Lens;
 use atoll_core::{CollectionName, DataType, Path, Slot};
 
 use crate::engine::{Decoded, Family, Read};
+use crate::records::deferred::Deferred;
 use crate::records::index::Index;
 use crate::records::{slot, slot_key};
 use crate::transaction::Transaction;
@@ -24,6 +25,7 @@ pub struct Space<'a> {
     catalog: &'a Catalog,
     failure: Cell<Option<StoreError>>,
     removed: Extent,
+    deferred: OnceCell<Deferred>,
 }
 
 enum State<'a> {
@@ -40,6 +42,7 @@ impl<'a> Space<'a> {
             catalog,
             failure: Cell::default(),
             removed: Extent::default(),
+            deferred: OnceCell::new(),
         }
     }
 
@@ -49,6 +52,7 @@ impl<'a> Space<'a> {
             catalog,
             failure: Cell::default(),
             removed: Extent::default(),
+            deferred: OnceCell::new(),
         }
     }
 
@@ -89,6 +93,32 @@ impl<'a> Space<'a> {
         })
     }
 
+    fn deferred(&self) -> Outcome<&Deferred> {
+        if let Some(known) = self.deferred.get() {
+            return Ok(known);
+        }
+        let found = self.noted(match self.state {
+            State::Stored(read) => Deferred::read(read),
+            State::Applying(tx) => tx.deferred(),
+        })?;
+        Ok(self.deferred.get_or_init(|| found))
+    }
+
+    /// The visible slots below the root, if the key has a deferred delete.
+    fn survivors(&self, root: &SlotName) -> Outcome<Option<Vec<(Path, Slot)>>> {
+        let Some(delete) = self.deferred()?.of(root) else {
+            return Ok(None);
+        };
+        let mut slots = Vec::new();
+        for path in self.noted(delete.visible_paths().map_err(StoreError::from))? {
+            let slot = self.slot(&root.at(path.clone()))?;
+            if !slot.is_empty() {
+                slots.push((path, slot));
+            }
+        }
+        Ok(Some(slots))
+    }
+
     fn index(&self, collection: &CollectionName) -> Outcome<&Index> {
         let whole = self
             .catalog
@@ -117,6 +147,11 @@ impl Keyspace for Space<'_> {
     }
 
     fn slot(&self, at: &SlotName) -> Outcome<Slot> {
+        // The removal of a string is never deferred.
+        let may_be_hidden = !at.path.is_root() && Kind::of(&at.path) != Some(Kind::String);
+        if may_be_hidden && self.deferred()?.hides(at) {
+            return Ok(Slot::default());
+        }
         self.noted(match self.state {
             State::Stored(read) => stored_slot(read, at),
             State::Applying(tx) => tx.slot(at),
@@ -141,11 +176,21 @@ impl Keyspace for Space<'_> {
     }
 
     fn below(&self, root: &SlotName) -> Outcome<Vec<(Path, Slot)>> {
-        self.through_transaction(|tx| tx.below(root))
+        match self.survivors(root)? {
+            Some(slots) => Ok(slots),
+            None => self.through_transaction(|tx| tx.below(root)),
+        }
     }
 
     fn each_below(&self, root: &SlotName, visit: &mut dyn FnMut(Path, Slot)) -> Outcome<usize> {
-        self.through_transaction(|tx| tx.each_below(root, visit))
+        let Some(slots) = self.survivors(root)? else {
+            return self.through_transaction(|tx| tx.each_below(root, visit));
+        };
+        let count = slots.len();
+        for (path, slot) in slots {
+            visit(path, slot);
+        }
+        Ok(count)
     }
 
     fn page_below(&self, root: &SlotName, after: &Path) -> Outcome<SlotPage> {

@@ -21,6 +21,7 @@ use crate::records::{idempotency, ledger_values, slot, slot_key};
 use crate::revisions::Span;
 use crate::scan::Scan;
 use crate::transaction::{KEYS_A_CALL, Retention, Transaction};
+use crate::visible::Visible;
 
 /// Reading this much of a key takes longer than a seek.
 const SEEK_AFTER_BYTES: usize = 16 << 10;
@@ -102,6 +103,15 @@ pub fn slots_within(
     key: &Key,
     bytes_max: usize,
 ) -> Result<Option<Slots>, StoreError> {
+    visible_slots(&Visible::new(read)?, collection, key, bytes_max)
+}
+
+pub(crate) fn visible_slots(
+    read: &Visible<'_>,
+    collection: &CollectionName,
+    key: &Key,
+    bytes_max: usize,
+) -> Result<Option<Slots>, StoreError> {
     let prefix = slot_key::key_prefix(collection, key);
     let Some(pairs) = slot::pairs(read, &prefix, bytes_max)? else {
         return Ok(None);
@@ -118,12 +128,13 @@ pub fn slots_within(
 
 /// Whether a key of a type with plain keys is present. Holds one slot at a time.
 pub(crate) fn is_present(read: &dyn Read, lens: &Lens<'_>, key: &Key) -> Result<bool, StoreError> {
+    let read = &Visible::of_type(read, lens.spec.data_type)?;
     Ok(first_present(read, lens, key, None)?.is_some())
 }
 
 /// The first slot that makes such a key present, without its `outlived` part.
 fn first_present(
-    read: &dyn Read,
+    read: &Visible<'_>,
     lens: &Lens<'_>,
     key: &Key,
     outlived: Option<&Outlived>,
@@ -216,6 +227,7 @@ pub(crate) fn scan_page(
     end: Option<&[u8]>,
     scan: &Scan<'_>,
 ) -> Result<Page, StoreError> {
+    let read = &Visible::of_type(read, lens.spec.data_type)?;
     let collection = &lens.spec.name;
     let prefix_len = slot_key::collection_prefix(collection).len();
     let start = bounds.start.clone().max(bounds.prefix.clone());

@@ -23,7 +23,7 @@ use crate::records::identity::{self, Identity};
 use crate::records::inline_history;
 use crate::records::recovery::{self, Recovery};
 use crate::records::retained::{self, Retained};
-use crate::transaction::{Changes, ITEM_BYTES, Limits, Transaction};
+use crate::transaction::{Changes, DEFERRED_DELETES_MIN, ITEM_BYTES, Limits, Transaction};
 use crate::transfer;
 
 mod agreeing;
@@ -34,6 +34,7 @@ mod conflict_counts;
 mod copying;
 mod counter_gc;
 mod data_types;
+mod deferred;
 mod dropping;
 mod entries;
 mod expired_holders;
@@ -73,6 +74,9 @@ pub struct Region {
     inline_history_max: usize,
     limits: Limits,
     bulk_deletes_min: usize,
+    deferred_deletes_min: usize,
+    /// `false` only if no delete is deferred. It changes no result.
+    may_have_deferred: bool,
 }
 
 /// A group being applied.
@@ -110,6 +114,7 @@ enum Abandon {
 /// A group that is ready to be committed.
 struct Prepared {
     changes: Changes,
+    may_have_deferred: bool,
     next: Applied,
     catalog: Arc<Catalog>,
     retained: Arc<Retained>,
@@ -162,6 +167,8 @@ impl Region {
             inline_history_max: inline_history::BYTES_MAX,
             limits: Limits::DEFAULT,
             bulk_deletes_min: BULK_DELETES_MIN,
+            deferred_deletes_min: DEFERRED_DELETES_MIN,
+            may_have_deferred: true,
         }))
     }
 
@@ -175,6 +182,7 @@ impl Region {
                 inline_history_max: self.inline_history_max,
                 limits: self.limits,
                 bulk_deletes_min: self.bulk_deletes_min,
+                deferred_deletes_min: self.deferred_deletes_min,
                 ..region
             };
         }
@@ -200,6 +208,11 @@ impl Region {
     /// For tests: sets the number of elements from which a key counts as large. All nodes of a region need the same number.
     pub fn set_bulk_deletes_min(&mut self, elements: usize) {
         self.bulk_deletes_min = elements.max(1);
+    }
+
+    /// For tests: sets the number of writes from which a delete is deferred. All nodes of a region need the same number.
+    pub fn set_deferred_deletes_min(&mut self, writes: usize) {
+        self.deferred_deletes_min = writes;
     }
 
     /// For tests: sets the bytes of history that a slot may hold. All nodes of a region need the same number.
@@ -314,6 +327,7 @@ impl Region {
             Changes::Stage(stage) => self.engine.commit_stage(stage)?,
         }
         self.applied = prepared.next;
+        self.may_have_deferred = prepared.may_have_deferred;
         self.catalog = prepared.catalog;
         self.retained = prepared.retained;
         self.recovery = prepared.recovery;
@@ -351,6 +365,9 @@ impl Region {
             work.group.outcomes.push(outcome);
         }
         work.count_fresh_rows()?;
+        // A copy or a restore brings the deferred deletes of its source.
+        let may_have_deferred =
+            self.recovery.copying.is_some() || !work.tx.deferred()?.deletes.is_empty();
         let Work {
             mut tx,
             mut next,
@@ -391,6 +408,7 @@ impl Region {
         }
         Ok(Prepared {
             changes: spilled.finish(direct, batch)?,
+            may_have_deferred,
             retained,
             recovery,
             next,
@@ -420,6 +438,10 @@ impl<'a> Work<'a> {
         };
         work.tx.drops = Arc::clone(&region.catalog.dropped.drops);
         work.tx.bulk_deletes_min = region.bulk_deletes_min;
+        // The records of an unfinished copy do not fit together. A restore has all records before it applies entries.
+        work.tx.may_have_deferred =
+            region.may_have_deferred && (!work.is_copying() || region.recovery.restoring.is_some());
+        work.tx.deferred_deletes_min = region.deferred_deletes_min;
         work.tx.limit(region.limits, Some(&*region.engine));
         work.tx.damage().is_tolerated = region.is_alone;
         if work.catalog.level >= Level::SEVENTH {
@@ -479,12 +501,7 @@ impl<'a> Work<'a> {
                 frames,
             } => {
                 self.tx.set_now(now.millis());
-                Outcome::Merged(self.merge_until(
-                    *sender,
-                    frames,
-                    Some(*now),
-                    Self::is_command_full,
-                )?)
+                Outcome::Merged(self.merge_until(*sender, frames, Some(*now), true)?)
             }
             Command::Configure { collections } => {
                 let before = Arc::clone(&self.catalog);
@@ -517,6 +534,10 @@ impl<'a> Work<'a> {
     }
 
     fn upkeep(&mut self, upkeep: &Upkeep) -> Result<Outcome, StoreError> {
+        // A carrier is derived from the slots before it is applied.
+        if matches!(upkeep, Upkeep::Return { .. } | Upkeep::Salvage { .. }) {
+            self.tx.finish_all_deletes()?;
+        }
         match upkeep {
             Upkeep::Truncate {
                 now,
@@ -545,6 +566,7 @@ impl<'a> Work<'a> {
             Upkeep::Propose { now, requests } => return self.propose(*now, requests),
             Upkeep::Decide { now, proposal } => self.decide(*now, *proposal)?,
             Upkeep::ClearDropped => return self.clear_dropped(),
+            Upkeep::ContinueDeletes => return self.continue_deletes(),
             Upkeep::Index => return self.index(|_| false),
             Upkeep::Revisions { now } => return self.keep_revisions(*now),
             Upkeep::Declare { now, is_read_only } => self.declare(*now, *is_read_only),

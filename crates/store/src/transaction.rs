@@ -9,6 +9,7 @@ mod below;
 mod bulk;
 mod bulk_drop;
 mod bulk_remove;
+mod deferred;
 mod due;
 mod entries;
 mod forgotten;
@@ -48,6 +49,7 @@ use atoll_core::state::{
 use atoll_core::types::mixed::hidden_increments;
 use atoll_core::{Dot, Entry, Path, Slot, Timestamp, VersionVector};
 
+pub(crate) use self::deferred::DEFERRED_DELETES_MIN;
 pub(crate) use self::due::{Horizon, Look};
 pub(crate) use self::idempotency::{KEYS_A_CALL, Retention};
 pub(crate) use self::index::Review;
@@ -85,6 +87,9 @@ pub(crate) struct Transaction<'a> {
     /// The entries before the current one. `None` while the region drafts an entry, which depends on them all.
     pub(crate) applied: Option<VersionVector>,
     pub(crate) bulk_deletes_min: usize,
+    pub(crate) deferred_deletes_min: usize,
+    /// `false` spares each write the lookup of deferred deletes.
+    pub(crate) may_have_deferred: bool,
     /// The bytes of history that a slot may hold. 0 before level 10.
     pub(crate) inline_history_max: usize,
     /// The work of the current command. A rollback does not undo it.
@@ -143,6 +148,8 @@ impl<'a> Transaction<'a> {
             drops: Arc::default(),
             applied: None,
             bulk_deletes_min: BULK_DELETES_MIN,
+            deferred_deletes_min: usize::MAX,
+            may_have_deferred: true,
             inline_history_max: 0,
             spent: Cell::new(0),
             before_entry: None,
@@ -557,6 +564,14 @@ impl WriteState for Transaction<'_> {
         remove: &Remove<'_>,
     ) -> Result<Vec<bool>, StoreError> {
         self.remove_uncontested(root, paths, remove)
+    }
+
+    fn defer(
+        &mut self,
+        write: EntryWrite<'_>,
+        index: &mut u32,
+    ) -> Result<Option<usize>, StoreError> {
+        self.defer_delete(write, index)
     }
 
     fn put_slot(&mut self, at: &SlotName, slot: Slot) {

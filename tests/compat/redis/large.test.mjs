@@ -55,3 +55,15 @@ test("an upload beyond the memory budget gets TRYAGAIN, and its connection stays
     assert.equal(Number(await clients[0]("get runs")), commands.length > 1 ? served : 0);
   }
 });
+
+test("a large hash is absent right after DEL, and none of its fields returns", async (t) => {
+  const store = await nodes();
+  t.after(() => store.stop());
+  const redis = await store.client();
+  await until("the store has feature level 10", async () => (await redis("xadd level 1-1 a b")) === "1-1");
+  const pairs = Array.from({ length: 9000 }, (_, n) => `f${n} v`).join(" ");
+  assert.deepEqual([await redis(`hset h ${pairs}`), await redis("del h")], [9000, 1]);
+  assert.deepEqual([await redis("exists h"), await redis("hexists h f999"), await redis("dbsize")], [0, 0, 1]);
+  assert.equal(await redis("hset h f999 new"), 1);
+  assert.deepEqual(await store.call("GET", "eu", "/v1/collections/cache/keys/h"), { hash: { f999: "new" } });
+});

@@ -41,6 +41,10 @@ impl EntryWrite<'_> {
         if may_insert(write) {
             return Some(Run::Inserts);
         }
+        self.is_plain_removal(write).then_some(Run::Removals)
+    }
+
+    pub(super) fn is_plain_removal(&self, write: &SlotWrite) -> bool {
         let is_removal = matches!(
             write,
             SlotWrite::Assign {
@@ -51,11 +55,7 @@ impl EntryWrite<'_> {
         );
         // A narrowed context can conflict with history, and a Document's fields depend on their objects.
         let is_plain = self.operation.context.is_none() && self.operation.lineage.is_none();
-        (is_removal
-            && is_plain
-            && !write.path().is_root()
-            && self.entry.level >= Level::BULK_DELETES)
-            .then_some(Run::Removals)
+        is_removal && is_plain && !write.path().is_root() && self.entry.level >= Level::BULK_DELETES
     }
 
     fn apply_run<S: WriteState>(
@@ -77,7 +77,7 @@ impl EntryWrite<'_> {
         }
     }
 
-    fn remove<S: WriteState>(
+    pub(super) fn remove<S: WriteState>(
         &self,
         state: &mut S,
         writes: &mut [Cow<'_, SlotWrite>],
@@ -100,7 +100,7 @@ impl EntryWrite<'_> {
     }
 
     /// Applies the removals of one slot, if they can neither create nor resolve a conflict.
-    fn remove_seen(
+    pub(super) fn remove_seen(
         &self,
         writes: &[Cow<'_, SlotWrite>],
         slot: &mut Slot,

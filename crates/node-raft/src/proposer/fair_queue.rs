@@ -163,6 +163,11 @@ impl Finished {
             client,
             _place: None,
         });
+        let mut skipped = Vec::from_iter(again);
+        // Apply skips a first request only while its key is being deleted. The others need not wait for that.
+        if ran.is_empty() && !skipped.is_empty() {
+            skipped.rotate_left(1);
+        }
         Finished {
             was_expensive,
             served: ran
@@ -173,10 +178,11 @@ impl Finished {
                 .collect(),
             ended_by: ran
                 .last()
+                .or(rest.first())
                 .filter(|_| !rest.is_empty())
                 .and_then(collection_of)
                 .cloned(),
-            skipped: again.collect(),
+            skipped,
         }
     }
 }
@@ -223,6 +229,17 @@ mod tests {
         queue.finish(Finished::new(&burst.requests, Vec::new(), true));
         push(&mut queue, "b");
         take(&mut queue, "ab");
+    }
+
+    #[test]
+    fn other_writes_pass_one_that_waits_for_a_delete() {
+        let mut queue = FairQueue::default();
+        queue.push(pending("a", 100));
+        push(&mut queue, "ab");
+        let first = take(&mut queue, "aba");
+        queue.finish(Finished::new(&first.requests, first.clients, false));
+        take(&mut queue, "b");
+        assert_eq!(take(&mut queue, "aa").requests[1], first.requests[0]);
     }
 
     #[test]

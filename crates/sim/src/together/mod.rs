@@ -189,6 +189,7 @@ impl World {
         match self.dice.below(32) {
             0..=6 => store.deliver(self.dice.index(REGIONS), place, self.dice.index(12))?,
             7..=9 => {
+                store.continue_deletes(place)?;
                 store.tell_stable(place)?;
                 return self.stop_awaiting(place);
             }

@@ -85,9 +85,10 @@ impl Seat {
         Region::form(&*engine, &identity)?;
         let mut region =
             Region::open(engine)?.ok_or_else(|| Violation::broken("a region is not formed"))?;
-        // One region deletes even small keys in bulk and expires them in parts, so that both forms meet every fault.
+        // One region deletes even small keys in bulk or in slices, and expires them in parts, so that both forms meet every fault.
         if place == 1 {
             region.set_bulk_deletes_min(2);
+            region.set_deferred_deletes_min(2);
         }
         Ok(Seat {
             region,
@@ -237,7 +238,25 @@ impl Trio {
 
     /// All that reach each other get all.
     pub(super) fn settle(&mut self) -> Result<(), Violation> {
-        (0..REGIONS * REGIONS).try_for_each(|n| self.deliver(n % REGIONS, n / REGIONS, usize::MAX))
+        (0..REGIONS * REGIONS)
+            .try_for_each(|n| self.deliver(n % REGIONS, n / REGIONS, usize::MAX))?;
+        for place in 0..REGIONS {
+            while self.continue_deletes(place)? {}
+        }
+        Ok(())
+    }
+
+    /// Applies one slice of a deferred delete, if there is any. Returns whether more remain.
+    pub(super) fn continue_deletes(&mut self, place: usize) -> Result<bool, Violation> {
+        Ok(self.has_deferred(place)?
+            && self.apply_once(place, Command::Upkeep(Upkeep::ContinueDeletes))?
+                == Outcome::Unfinished)
+    }
+
+    pub(super) fn has_deferred(&self, place: usize) -> Result<bool, Violation> {
+        Ok(atoll_store::records::deferred::exist(
+            &**self.region(place).engine(),
+        )?)
     }
 
     /// What all members have, and what all entries still to come here have seen.
@@ -275,7 +294,24 @@ impl Trio {
         ))
     }
 
+    /// Repeats a command for as long as apply skips it.
     pub(super) fn apply(&mut self, place: usize, command: Command) -> Result<Outcome, Violation> {
+        for attempt in std::iter::repeat_n(command, 1000) {
+            let outcome = self.apply_once(place, attempt)?;
+            let is_skipped = matches!(&outcome, Outcome::Written(all) if all.is_empty())
+                || matches!(&outcome, Outcome::Merged(merged) if merged.skipped > 0);
+            if !is_skipped {
+                self.now_ms += 1;
+                return Ok(outcome);
+            }
+        }
+        Err(Violation::new(
+            "comes-to-rest",
+            "a command is always skipped",
+        ))
+    }
+
+    fn apply_once(&mut self, place: usize, command: Command) -> Result<Outcome, Violation> {
         let mut group = self.seats[place].region.apply(&[&command], Bytes::new())?;
         if self.trace.is_some() {
             self.say(&format!(
@@ -306,7 +342,6 @@ impl Trio {
         seat.outcomes.push(group.outcomes[0].clone());
         seat.notices
             .extend(group.texts.into_iter().map(|(_, notice)| notice));
-        self.now_ms += 1;
         Ok(group.outcomes.remove(0))
     }
 

@@ -117,6 +117,8 @@ pub enum Upkeep {
     },
     /// Goes on removing what drops have left.
     ClearDropped,
+    /// Applies the next slice of a [deferred delete](crate::records::deferred).
+    ContinueDeletes,
     /// Puts the right copies in place of slots that differed.
     Repair(Repair),
     /// A step of taking the state from an archive.
@@ -135,6 +137,7 @@ impl Upkeep {
             Upkeep::Index | Upkeep::Declare { .. } => Level::FOURTH,
             Upkeep::Revisions { .. } => Level::FIFTH,
             Upkeep::Drop { .. } | Upkeep::ClearDropped => Level::DROPS,
+            Upkeep::ContinueDeletes => Level::BULK_DELETES,
             Upkeep::Vote { .. } | Upkeep::Propose { .. } | Upkeep::Decide { .. } => Level::MAJORITY,
             Upkeep::Expire { .. } | Upkeep::Repair(_) | Upkeep::Restore { .. } => Level::SEVENTH,
             Upkeep::StopAwaiting { .. }
@@ -189,6 +192,7 @@ impl From<&Upkeep> for UpkeepPb {
             Upkeep::StopAwaiting { retired } => (0, StepPb::StopAwaiting(*retired)),
             Upkeep::Drop { now, dropping } => (now.0, StepPb::Drop(dropping.into())),
             Upkeep::ClearDropped => (0, StepPb::ClearDropped(())),
+            Upkeep::ContinueDeletes => (0, StepPb::ContinueDeletes(())),
             Upkeep::Vote { now, term } => (
                 now.0,
                 StepPb::Vote(pb::Dot {
@@ -262,6 +266,7 @@ impl TryFrom<UpkeepPb> for Upkeep {
                     dropping: dropping.try_into()?,
                 },
                 StepPb::ClearDropped(()) => Upkeep::ClearDropped,
+                StepPb::ContinueDeletes(()) => Upkeep::ContinueDeletes,
                 StepPb::Vote(term) => Upkeep::Vote {
                     now,
                     term: Term {
@@ -298,7 +303,7 @@ pub(super) struct UpkeepPb {
     now: u64,
     #[prost(
         oneof = "StepPb",
-        tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19"
+        tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20"
     )]
     step: Option<StepPb>,
 }
@@ -342,6 +347,8 @@ enum StepPb {
     Propose(ProposePb),
     #[prost(uint64, tag = "19")]
     Decide(u64),
+    #[prost(message, tag = "20")]
+    ContinueDeletes(()),
 }
 
 #[derive(Clone, PartialEq, Message)]

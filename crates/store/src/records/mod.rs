@@ -12,6 +12,7 @@ pub mod arrival;
 pub(crate) mod checks;
 pub mod claims;
 pub mod collections;
+pub mod deferred;
 pub mod difference;
 pub mod drops;
 pub mod due;

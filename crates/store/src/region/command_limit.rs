@@ -18,7 +18,7 @@ use crate::error::StoreError;
 pub(super) const REPLY_BYTES_MAX: usize = 16 << 20;
 
 impl Work<'_> {
-    /// Runs requests in order until the command has done its work. The first one always runs.
+    /// Runs requests in order until the command has done its work. The first one runs unless it waits for the removal of a large key.
     pub(super) fn write_requests(
         &mut self,
         now: Timestamp,
@@ -27,6 +27,9 @@ impl Work<'_> {
         self.tx.set_now(now.millis());
         let mut written = Vec::with_capacity(requests.len());
         for request in requests {
+            if self.waits_for_removal(now, request)? {
+                break;
+            }
             let result = self.write(now, request)?;
             self.count_replies(&result);
             written.push(result);

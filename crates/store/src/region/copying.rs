@@ -20,7 +20,7 @@ use crate::part::END;
 use crate::records::applied::{self, Applied};
 use crate::records::recovery::{FormerLog, Recovery};
 use crate::records::retained::{self, Retained};
-use crate::records::{arrival, claims, collections, due, log_index, slot_key, topology};
+use crate::records::{arrival, claims, collections, deferred, due, log_index, slot_key, topology};
 
 impl Work<'_> {
     pub(super) fn is_copying(&self) -> bool {
@@ -210,6 +210,11 @@ impl Work<'_> {
             due_from: Bytes::new(),
             ..theirs
         });
+        // Such a source has not replaced this section.
+        if wire::known_level(head.level)? < Level::BULK_DELETES && deferred::exist(self.read)? {
+            self.direct
+                .delete_range(Family::Meta, deferred::PREFIX, deferred::END);
+        }
         let applied = applied::decode(head.applied)?;
         self.next = Applied {
             arrival: renumbered(applied.arrival),

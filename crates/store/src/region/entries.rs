@@ -60,6 +60,7 @@ impl Work<'_> {
         if let Some(dropping) = request.as_drop() {
             return self.drop_as_requested(now, request, dropping, idempotency);
         }
+        self.tx.advance_deletes(request.keys(), usize::MAX)?;
         let (damage_met, mut output) = (self.tx.damage().times, Output::None);
         self.tx.begin();
         let mut drafted = self.draft_atomically(|work| {
@@ -259,6 +260,10 @@ impl Work<'_> {
         let lens = catalog
             .lens_to_write(&intent.collection)
             .ok_or_else(|| Rejection::UnknownCollection(intent.collection.to_string()))?;
+        // An earlier intent of this request may have deleted the key.
+        self.tx
+            .finish_delete(&intent.collection, &intent.key)
+            .map_err(Failure::State)?;
         let mut operation = self.expand(lens, entry, request, intent, place, extent, output)?;
         if self.drafts_as.is_some() && entry.level >= Level::COUNTER_GC {
             gc::restart_sums(&self.tx, entry.dot, &mut operation).map_err(Failure::State)?;
@@ -301,7 +306,7 @@ impl Work<'_> {
         frames: &[EntryFrame],
         now: Option<Timestamp>,
     ) -> Result<Merged, StoreError> {
-        self.merge_until(sender, frames, now, |_| false)
+        self.merge_until(sender, frames, now, false)
     }
 
     /// Nothing is taken of a sender from the entry on that removed it by force. All others may rely on it: what those
@@ -311,12 +316,17 @@ impl Work<'_> {
         sender: ReplicaId,
         frames: &[EntryFrame],
         now: Option<Timestamp>,
-        skips_rest: fn(&Self) -> bool,
+        may_skip: bool,
     ) -> Result<Merged, StoreError> {
         let mut merged = Merged::default();
         let mut is_removed = self.catalog.regions.is_removed(sender);
+        let slices_max = if may_skip {
+            Self::slices_before_skip(frames.iter().map(EntryFrame::size).sum())
+        } else {
+            usize::MAX
+        };
         for (position, frame) in frames.iter().enumerate() {
-            if skips_rest(self) {
+            if may_skip && self.is_command_full() {
                 merged.skipped = frames.len() - position;
                 break;
             }
@@ -331,6 +341,14 @@ impl Work<'_> {
             } else if !self.next.vector.covers_all(&entry.dependencies) {
                 merged.early += 1;
             } else {
+                let keys = entry
+                    .operations
+                    .iter()
+                    .map(|one| (&one.collection, &one.key));
+                if !self.tx.advance_deletes(keys, slices_max)? {
+                    merged.skipped = frames.len() - position;
+                    break;
+                }
                 let objections = self.objections(&entry, now)?;
                 let lost = self.lost_renewals(&entry)?;
                 self.apply_whole(&entry)?;

@@ -48,6 +48,13 @@ impl Work<'_> {
             }
             let (expires, root) = records::expiry::decode_key(record)?;
             let (root, damage_met) = (slot_key::decode(root)?, self.tx.damage().times);
+            if !self
+                .tx
+                .advance_deletes([(&root.collection, &root.key)], 1)?
+            {
+                outcome = Outcome::Unfinished;
+                break;
+            }
             let (outlived, rest) = self.tx.expiries(&root, u64::MAX)?;
             if outlived.as_ref().map(|part| part.expires).or(rest) == Some(expires) {
                 match self.expire_part(

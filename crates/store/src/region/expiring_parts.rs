@@ -1,6 +1,7 @@
 //! Removes a large expired key with several entries of bounded size. See docs/develop/large-keys.md.
 //!
-//! Garbage collection writes one part in each command, so other writes run in between. A write to the key needs all parts at once.
+//! Garbage collection writes one part in each command, so other writes run in between. So does a write to a Map that cannot
+//! be renewed any more. Other writes need all parts at once.
 
 use std::sync::Arc;
 
@@ -8,14 +9,15 @@ use atoll_core::apply::EntryWrite;
 use atoll_core::expand::Failure;
 use atoll_core::expiry::parts::{ExpiredKey, Values};
 use atoll_core::extent::{ENTRY_BYTES_MAX, WRITE_WORK};
-use atoll_core::intent::Rejection;
+use atoll_core::intent::{Action, Rejection};
 use atoll_core::lifetime::Outlived;
 use atoll_core::state::{ReadState as _, SlotName, SlotPage};
-use atoll_core::{Entry, Level, Operation, Path, Timestamp};
+use atoll_core::{DataType, Entry, Level, Operation, Path, Timestamp};
 
 use super::Work;
+use crate::command::Request;
 use crate::error::StoreError;
-use crate::records::slot_key;
+use crate::records::{expiry, slot_key};
 
 /// The bytes of decoded slots in a part, for each element of the bulk threshold.
 const PART_BYTES_PER_ELEMENT: usize = 1024;
@@ -78,6 +80,65 @@ impl Work<'_> {
                 .set_record(record.to_vec(), Some(last.as_bytes().to_vec()));
         }
         Ok(Step::Repeat)
+    }
+
+    /// Removes one part of a large expired Map that the request writes, and returns whether it did. The request may still be
+    /// rejected, so no renewal must be able to arrive.
+    pub(super) fn expire_part_for(
+        &mut self,
+        now: Timestamp,
+        request: &Request,
+    ) -> Result<bool, StoreError> {
+        if self.catalog.level < Level::BULK_DELETES
+            || request.deletes_expired
+            || self.recovery.is_under_way()
+        {
+            return Ok(false);
+        }
+        for intent in &request.intents {
+            let spec = self.catalog.collections.get(&intent.collection);
+            if spec.is_none_or(|spec| spec.data_type != DataType::Map)
+                || matches!(
+                    intent.action,
+                    Action::Check | Action::Delete | Action::Touch
+                )
+            {
+                continue;
+            }
+            let root = SlotName::root(&intent.collection, &intent.key);
+            let (None, Some(expires)) = self.tx.expiries(&root, u64::MAX)? else {
+                continue;
+            };
+            if expires.at > now.millis()
+                || self.may_write(now).is_err()
+                || self.catalog.needs_majority(request)
+                || !self.has_many_slots(&root)?
+                || self.may_lack_renewal(expires.at)?
+            {
+                continue;
+            }
+            let record = expiry::key(expires, &slot_key::encode(&root));
+            self.tx.spill()?;
+            if matches!(
+                self.expire_part(now, &record, &root, None, true)?,
+                Step::Repeat
+            ) {
+                // Otherwise the position would outlast a later write of this group that removes the record.
+                self.tx.spill()?;
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    fn has_many_slots(&self, root: &SlotName) -> Result<bool, StoreError> {
+        let (mut missing, mut next) = (self.tx.deferred_deletes_min, Some(Path::root()));
+        while let Some(after) = next.take_if(|_| missing > 0) {
+            let page = self.tx.page_below(root, Some(&after))?;
+            missing = missing.saturating_sub(page.slots.len());
+            next = page.next;
+        }
+        Ok(missing == 0)
     }
 
     /// If an expired key is too large for the entry that precedes a write, adds it to `large` and returns its final sweep.

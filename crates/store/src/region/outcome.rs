@@ -14,7 +14,7 @@ use crate::records::arrival::Arrival;
 /// What became of one command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
-    /// Of each write, in order. Those that were skipped after much work are missing at the end, and have changed nothing.
+    /// Of each write, in order. Those that were skipped are missing at the end, and have changed nothing.
     Written(Vec<Result<Written, Rejection>>),
     /// A round was proposed to the majority.
     Proposed(Box<Proposed>),
@@ -121,7 +121,7 @@ pub struct Merged {
     pub early: usize,
     /// Not taken: the sender was removed by force. What counts of it comes from those that stay.
     pub refused: usize,
-    /// The last entries, which must be proposed again because the command had done too much work.
+    /// The last entries, which must be proposed again because the command had done too much work, or met a deferred delete.
     pub skipped: usize,
     /// The command's work, in the unit of [`atoll_core::extent::COMMAND_WORK_MAX`].
     pub work: usize,

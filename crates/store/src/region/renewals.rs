@@ -117,7 +117,7 @@ impl Work<'_> {
     }
 
     /// A region can renew a key only until its own clock reaches the expiry time, and its entries arrive in order.
-    fn may_lack_renewal(&self, expires_ms: u64) -> Result<bool, StoreError> {
+    pub(super) fn may_lack_renewal(&self, expires_ms: u64) -> Result<bool, StoreError> {
         let mut is_behind = self.awaits_anybody();
         for member in self.catalog.regions.present() {
             let last = Dot::new(member.replica, self.next.vector.get(member.replica));

@@ -23,6 +23,13 @@ impl Work<'_> {
         let mut right = repair.excerpt()?;
         right.advance(self.read, &self.next.vector)?;
         self.tx.damage().is_tolerated = true;
+        for at in repair
+            .differences
+            .iter()
+            .filter_map(|one| slot_key::decode(&one.slot).ok())
+        {
+            self.tx.finish_delete(&at.collection, &at.key)?;
+        }
         for key in repair.differences.iter().map(|one| &one.slot) {
             let right = right.get(key).cloned().unwrap_or_default();
             let of_users = slot_key::decode(key)

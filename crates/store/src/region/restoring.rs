@@ -98,6 +98,7 @@ impl Work<'_> {
 
     fn finish_restore(&mut self, Finish { now, collections }: &Finish) -> Result<(), StoreError> {
         let (now, all) = (Timestamp(*now), self.next.vector.clone());
+        self.tx.finish_all_deletes()?;
         self.recovery = Arc::default();
         self.direct.delete(Family::Meta, topology::KEY);
         // Nothing of the old store comes any more. Once its log has lost its beginning, other regions join by a copy of the

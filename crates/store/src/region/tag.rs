@@ -10,7 +10,7 @@ use crate::error::StoreError;
 impl Work<'_> {
     /// Only where the writer knows all that the key holds now: it has put the whole of it, or changed what it had read.
     pub(super) fn tag_after(
-        &self,
+        &mut self,
         intents: &[Intent],
         entry: &Entry,
     ) -> Result<Option<u128>, StoreError> {
@@ -29,6 +29,9 @@ impl Work<'_> {
         else {
             return Ok(None);
         };
+        // The fingerprint includes tombstones.
+        self.tx
+            .finish_delete(&operation.collection, &operation.key)?;
         let root = SlotName::root(&operation.collection, &operation.key);
         let is_new = matches!(
             operation.writes.first(),

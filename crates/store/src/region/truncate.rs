@@ -53,7 +53,8 @@ impl Work<'_> {
         if self.queue_old_counters()? {
             return Ok(Outcome::Unfinished);
         }
-        let unstable = log::start_for(self.read, &self.next.stable)?;
+        let unstable =
+            log::start_for(self.read, &self.next.stable)?.min(self.first_deferred_arrival()?);
         if unstable <= self.retained.raised_at {
             return Ok(Outcome::Done);
         }
@@ -139,6 +140,7 @@ impl Work<'_> {
         let mut stopped_at = due.next.filter(|next| *next < end);
         let mut sweeps = self.next_entry(now);
         let mut counters = Vec::new();
+        let deferred = self.tx.deferred()?;
         for (key, value) in due.pairs.into_iter().take_while(|(key, _)| *key < end) {
             let at = slot_key::decode(due::decode_key(&key)?.1)?;
             let mut progress = due::decode(value)?;
@@ -159,11 +161,15 @@ impl Work<'_> {
                     .map(|v| v.content.value_bytes() >> 10)
                     .sum(),
             );
-            let is_swept = sweep::sweeper(&slot, &leaving.gone, &self.catalog.regions)
-                == Some(self.me())
+            // An operation on such a key would finish its delete at once.
+            let may_collect = deferred.of(&at).is_none();
+            let is_swept = may_collect
+                && sweep::sweeper(&slot, &leaving.gone, &self.catalog.regions) == Some(self.me())
                 && self.may_write(now).is_ok()
                 && !self.keeps_delete(&at)?;
-            let collected = self.collect_counter(now, &at, &slot, &leaving.gone);
+            let collected = self
+                .collect_counter(now, &at, &slot, &leaving.gone)
+                .filter(|_| may_collect);
             // A sweep makes the slot due by itself.
             let comes_again = look == Look::Unresolved
                 || (look == Look::Remains && !is_swept && collected.is_none());

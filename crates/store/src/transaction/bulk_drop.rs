@@ -10,13 +10,13 @@ use atoll_core::apply::EntryWrite;
 use atoll_core::extent::READ_WORK;
 use atoll_core::state::{SlotName, WriteState as _};
 use atoll_core::types::mixed::{Kind, index as shapes};
-use atoll_core::{Dot, Entry, Path, SlotWrite};
+use atoll_core::{Dot, Entry, Key, Path, SlotWrite};
 
 use super::Transaction;
 use super::bulk::PART_BYTES;
 use crate::engine::{Batch, Family, Read as _};
 use crate::error::StoreError;
-use crate::records::index::end_of;
+use crate::records::index::{Index, end_of};
 use crate::records::slot_key;
 
 /// Each deleted range slows reads until it is compacted, so only a few long runs of slots become one.
@@ -45,12 +45,16 @@ impl Transaction<'_> {
         let Some(index) = catalog.mixed_index(&at.collection) else {
             return Ok(());
         };
-        let [first, .., last] =
-            Kind::ALL.map(|kind| index.key(&[&shapes::rows_prefix(&at.key, kind)]));
+        self.delete_rows(index, &at.key)?;
+        self.index_key(index, &at.key)
+    }
+
+    /// Deletes a key's index rows as one range. None may have changed since the last spill.
+    pub(super) fn delete_rows(&mut self, index: &Index, key: &Key) -> Result<(), StoreError> {
+        let [first, .., last] = Kind::ALL.map(|kind| index.key(&[&shapes::rows_prefix(key, kind)]));
         let mut rows = Batch::new();
         rows.delete_range(Family::Meta, &first, &end_of(&last));
-        self.base.write(rows)?;
-        self.index_key(index, &at.key)
+        Ok(self.base.write(rows)?)
     }
 
     /// Deletes a list or stream without reading it, except for the slots of concurrent writes. Does nothing unless the log names those.

@@ -149,9 +149,7 @@ impl Transaction<'_> {
 
     /// Rebuilds the summary and the rows of a key whose rows were deleted.
     pub(super) fn index_key(&mut self, index: &Index, key: &Key) -> Result<(), StoreError> {
-        let record = index.key(&[&shapes::summary_key(key)]);
-        self.count_keys(index, -i64::from(self.record(&record)?.is_some()))?;
-        self.set_record(record, None);
+        self.delete_summary(index, key)?;
         let root = SlotName::root(&index.collection, key);
         self.with_pages_below(&root, |tx, page| {
             let slots = page
@@ -163,6 +161,13 @@ impl Transaction<'_> {
                 &Vec::from_iter(slots.filter_map(|(path, slot)| Moved::of(None, &path, &slot))),
             )
         })
+    }
+
+    pub(super) fn delete_summary(&mut self, index: &Index, key: &Key) -> Result<(), StoreError> {
+        let record = index.key(&[&shapes::summary_key(key)]);
+        self.count_keys(index, -i64::from(self.record(&record)?.is_some()))?;
+        self.set_record(record, None);
+        Ok(())
     }
 
     fn move_part(

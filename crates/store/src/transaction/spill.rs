@@ -73,6 +73,7 @@ impl<'a> Transaction<'a> {
         for family in [Family::State, Family::History] {
             batch.delete_range(family, &prefix, &end_of(&prefix));
         }
+        self.discard_deletes(&prefix, &mut batch)?;
         self.write_encoded(batch)
     }
 

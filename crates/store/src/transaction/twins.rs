@@ -50,6 +50,7 @@ impl Transaction<'_> {
             if has_seen_all || self.is_void(entry, operation) {
                 continue;
             }
+            self.finish_delete(&operation.collection, &operation.key)?;
             let deletes_text =
                 !operation.is_retraction() && matches!(Notice::of(operation), Some(Notice::Delete));
             for write in operation.writes.stream() {
@@ -240,6 +241,7 @@ impl Transaction<'_> {
         additions: impl IntoIterator<Item = Addition>,
     ) -> Result<(), StoreError> {
         for (at, discount) in additions {
+            self.finish_delete(&at.collection, &at.key)?;
             let mut slot = self.slot(&at)?;
             slot.counter.discount_if_present(discount);
             self.put_slot(&at, slot);

@@ -168,7 +168,7 @@ fn some(dice: &mut Dice, pattern: &str, separator: &str) -> String {
     Vec::from_iter(names.map(|name| pattern.replace('#', &name.to_string()))).join(separator)
 }
 
-fn change(dice: &mut Dice, collection: &str) -> Intent {
+pub(super) fn change(dice: &mut Dice, collection: &str) -> Intent {
     if dice.one_in(4) {
         return intent(collection, "k", Action::Delete);
     }
@@ -196,7 +196,7 @@ fn change(dice: &mut Dice, collection: &str) -> Intent {
 }
 
 /// Ends with reads, whose replies show the key's index.
-fn transaction(dice: &mut Dice) -> Vec<Intent> {
+pub(super) fn transaction(dice: &mut Dice) -> Vec<Intent> {
     let delete = if dice.one_in(2) { "del k;" } else { "" };
     let value = dice.below(3);
     let write = match dice.below(10) {

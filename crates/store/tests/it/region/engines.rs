@@ -114,6 +114,14 @@ impl Seat {
     }
 
     /// Until it restarts.
+    pub(crate) fn set_deferred_deletes_min(&mut self, writes: usize) {
+        self.region
+            .as_mut()
+            .unwrap()
+            .set_deferred_deletes_min(writes);
+    }
+
+    /// Until it restarts.
     pub(crate) fn set_inline_history_max(&mut self, bytes: usize) {
         self.region.as_mut().unwrap().set_inline_history_max(bytes);
     }

@@ -40,7 +40,7 @@ pub(super) fn regions_with(count: usize, level: Level, update_delete: UpdateDele
 }
 
 /// Semicolons separate the commands of a transaction.
-fn redis(lines: &str) -> Vec<Intent> {
+pub(super) fn redis(lines: &str) -> Vec<Intent> {
     seeded_redis(lines, 1)
 }
 
@@ -65,7 +65,7 @@ pub(super) fn seeded_redis(lines: &str, seed: u64) -> Vec<Intent> {
     batch.intents()
 }
 
-fn numbers(count: usize, width: usize) -> String {
+pub(super) fn numbers(count: usize, width: usize) -> String {
     Vec::from_iter((0..count).map(|n| format!("{n:0width$}"))).join(" ")
 }
 
@@ -74,7 +74,7 @@ fn document(key: &str, fields: usize, value: usize) -> Intent {
     intent("d", key, put(&format!("{{{}}}", fields.join(","))))
 }
 
-fn map_fields(operation: &str, fields: usize) -> Intent {
+pub(super) fn map_fields(operation: &str, fields: usize) -> Intent {
     let fields = Vec::from_iter((0..fields).map(|n| format!(r#""{n:01000}": 1"#)));
     intent(
         "m",
@@ -88,7 +88,7 @@ fn set_elements(count: usize) -> Intent {
     intent("s", "k", ops(&format!(r#"{{"add": [{elements}]}}"#)))
 }
 
-fn stabilize(regions: &mut Regions) {
+pub(super) fn stabilize(regions: &mut Regions) {
     regions.settle();
     for place in 0..2 {
         regions.tell_stable(place);

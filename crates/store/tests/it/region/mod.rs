@@ -17,6 +17,7 @@ mod consensus;
 mod convergence;
 mod counter_gc;
 mod counting;
+mod deferred_deletes;
 mod deleted_fields;
 mod drop_copies;
 mod engines;

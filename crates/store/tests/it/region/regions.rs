@@ -139,7 +139,7 @@ impl Regions {
             if merged.skipped == 0 {
                 return;
             }
-            assert!(merged.applied > 0);
+            assert!(merged.applied > 0 || merged.work > 0);
             frames.drain(..merged.applied);
         }
     }

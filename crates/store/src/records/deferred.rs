@@ -1,0 +1,123 @@
+//! Deletes that are applied in the background; from level 10 on. Family `meta`:
+//!
+//! - `deferred/keys` → the list of such deletes, if there are any
+//! - `deferred/slice/` · the key of a slice's last slot → the frame of an entry with that slice's writes
+
+use bytes::Bytes;
+use prost::Message;
+
+use atoll_core::state::SlotName;
+use atoll_core::{DataType, Path};
+
+use super::{BadRecord, slot_key};
+use crate::engine::{Batch, Family, Read};
+use crate::error::StoreError;
+
+const KIND: &str = "deferred deletes";
+pub(crate) const PREFIX: &[u8] = b"deferred/";
+pub(crate) const END: &[u8] = b"deferred0";
+const KEY: &[u8] = b"deferred/keys";
+const SLICES: &[u8] = b"deferred/slice/";
+
+/// The deletes that still have slices.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(crate) struct Deferred {
+    /// The oldest first, and at most one for each key.
+    #[prost(message, repeated, tag = "1")]
+    pub(crate) deletes: Vec<Delete>,
+}
+
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(crate) struct Delete {
+    /// The key of the root slot.
+    #[prost(bytes = "bytes", tag = "1")]
+    pub(crate) root: Bytes,
+    /// The sorted paths below the root that readers still see.
+    #[prost(bytes = "bytes", repeated, tag = "2")]
+    pub(crate) visible: Vec<Bytes>,
+    /// The [log index key](super::log_index::key) of its entry.
+    #[prost(bytes = "bytes", tag = "3")]
+    pub(crate) entry: Bytes,
+}
+
+impl Deferred {
+    pub(crate) fn read(read: &dyn Read) -> Result<Deferred, StoreError> {
+        Ok(match read.get(Family::Meta, KEY)? {
+            Some(record) => super::decode(KIND, record)?,
+            None => Deferred::default(),
+        })
+    }
+
+    pub(crate) fn write(&self, batch: &mut Batch) {
+        if self.deletes.is_empty() {
+            batch.delete(Family::Meta, KEY);
+        } else {
+            batch.put(Family::Meta, KEY, &super::encode(self));
+        }
+    }
+
+    /// The delete of a slot's key.
+    pub(crate) fn of(&self, at: &SlotName) -> Option<&Delete> {
+        if self.deletes.is_empty() {
+            return None;
+        }
+        let root = slot_key::key_prefix(&at.collection, &at.key);
+        self.deletes.iter().find(|delete| delete.root == root)
+    }
+
+    pub(crate) fn hides(&self, at: &SlotName) -> bool {
+        let is_hidden = |delete: &Delete| {
+            delete
+                .visible
+                .binary_search_by(|path| path[..].cmp(at.path.as_bytes()))
+                .is_err()
+        };
+        !at.path.is_root() && self.of(at).is_some_and(is_hidden)
+    }
+}
+
+impl Delete {
+    pub(crate) fn visible_paths(&self) -> Result<Vec<Path>, BadRecord> {
+        self.visible
+            .iter()
+            .map(|path| slot_key::decode_path(path))
+            .collect()
+    }
+}
+
+/// Whether any delete still has slices.
+///
+/// # Errors
+/// When the state cannot be read.
+pub fn exist(read: &dyn Read) -> Result<bool, StoreError> {
+    Ok(read.get(Family::Meta, KEY)?.is_some())
+}
+
+/// Whether a type's deletes can be deferred. Readers of other types skip the lookup.
+pub(crate) fn applies_to(data_type: DataType) -> bool {
+    matches!(data_type, DataType::Map | DataType::Mixed)
+}
+
+/// The key of the slice that ends with a slot. A prefix of slots gives the prefix of their slices.
+pub(crate) fn slice_key(slot: &[u8]) -> Vec<u8> {
+    [SLICES, slot].concat()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_bytes_are_pinned() {
+        let deletes = vec![Delete {
+            root: Bytes::from_static(b"r"),
+            visible: vec![Bytes::from_static(b"v")],
+            entry: Bytes::from_static(b"e"),
+        }];
+        assert_eq!(
+            crate::records::encode(&Deferred { deletes }),
+            b"\x01\x0a\x09\x0a\x01r\x12\x01v\x1a\x01e"
+        );
+        assert_eq!(slice_key(b"r"), b"deferred/slice/r");
+    }
+}

@@ -1,0 +1,197 @@
+//! Stores the slices of a large delete, and applies them later. See docs/develop/large-keys.md.
+//!
+//! Invariants: every operation first finishes its key's deferred delete. The key's index has its final state from the start.
+//! The records change only in the overlay and after a spill, so a rollback undoes them together with the slots.
+
+use std::mem::take;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use atoll_core::apply::{Deferral, EntryWrite};
+use atoll_core::state::{ReadState as _, SlotName};
+use atoll_core::{CollectionName, Key, Path, wire};
+
+use super::{Moved, Transaction};
+use crate::engine::{Batch, Family};
+use crate::error::StoreError;
+use crate::part::{Part, Size};
+use crate::records::deferred::{self, Deferred, Delete};
+use crate::records::index::end_of;
+use crate::records::{log_index, slot_key};
+
+// Stored bytes depend on these numbers.
+/// The number of writes from which a delete is deferred.
+pub(crate) const DEFERRED_DELETES_MIN: usize = 8192;
+/// The number of slices in a delete of that size.
+const SLICES_MIN: usize = 4;
+/// Readers decode the whole list, so further deletes apply at once.
+const DELETES_MAX: usize = 64;
+
+impl Transaction<'_> {
+    pub(crate) fn deferred(&self) -> Result<Deferred, StoreError> {
+        if self.may_have_deferred {
+            Deferred::read(&self.base)
+        } else {
+            Ok(Deferred::default())
+        }
+    }
+
+    /// The guard that precedes any use of a key's slots.
+    pub(crate) fn finish_delete(
+        &mut self,
+        collection: &CollectionName,
+        key: &Key,
+    ) -> Result<(), StoreError> {
+        self.advance_deletes([(collection, key)], usize::MAX)
+            .map(drop)
+    }
+
+    pub(crate) fn finish_all_deletes(&mut self) -> Result<(), StoreError> {
+        for delete in self.deferred()?.deletes {
+            while self.apply_next_slice(&delete.root)? {}
+        }
+        Ok(())
+    }
+
+    /// Applies at most `slices_max` slices of these keys. Returns whether none remain.
+    pub(crate) fn advance_deletes<'k>(
+        &mut self,
+        keys: impl IntoIterator<Item = (&'k CollectionName, &'k Key)>,
+        mut slices_max: usize,
+    ) -> Result<bool, StoreError> {
+        let mut deletes = self.deferred()?.deletes;
+        if deletes.is_empty() {
+            return Ok(true);
+        }
+        for (collection, key) in keys {
+            let root = slot_key::key_prefix(collection, key);
+            while let Some(position) = deletes.iter().position(|delete| delete.root == root) {
+                if slices_max == 0 {
+                    return Ok(false);
+                }
+                slices_max -= 1;
+                if !self.apply_next_slice(&root)? {
+                    deletes.remove(position);
+                }
+            }
+        }
+        Ok(true)
+    }
+
+    /// Returns whether the key has further slices.
+    pub(crate) fn apply_next_slice(&mut self, root: &[u8]) -> Result<bool, StoreError> {
+        self.spill()?;
+        let (prefix, one) = (
+            deferred::slice_key(root),
+            Size {
+                records: 1,
+                bytes: usize::MAX,
+            },
+        );
+        let part = Part::read(&self.base, Family::Meta, &prefix, &end_of(&prefix), one)?;
+        // A catalog without indexes keeps the slice from changing them a second time.
+        let outer = (self.catalog.replace(Arc::default()), take(&mut self.mixed));
+        let mut batch = Batch::new();
+        for (key, frame) in &part.pairs {
+            let entry = &wire::decode_entry(frame)?;
+            for operation in &entry.operations {
+                EntryWrite { entry, operation }.apply_slice(self)?;
+            }
+            batch.delete(Family::Meta, key);
+        }
+        (self.catalog, self.mixed) = outer;
+        if part.next.is_none() {
+            let mut list = self.deferred()?;
+            list.deletes.retain(|delete| delete.root[..] != *root);
+            list.write(&mut batch);
+        }
+        self.base.write(batch)?;
+        Ok(part.next.is_some())
+    }
+
+    /// See [`atoll_core::state::WriteState::defer`].
+    pub(super) fn defer_delete(
+        &mut self,
+        write: EntryWrite<'_>,
+        additions: &mut u32,
+    ) -> Result<Option<usize>, StoreError> {
+        let EntryWrite { entry, operation } = write;
+        self.finish_delete(&operation.collection, &operation.key)?;
+        // A consensus draft is thrown away, so each later draft would finish the delete again.
+        if operation.writes.len() < self.deferred_deletes_min || entry.dot.replica.is_majority() {
+            return Ok(None);
+        }
+        let Some(catalog) = self.catalog.clone() else {
+            return Ok(None);
+        };
+        let (spec, index) = (
+            catalog.collections.get(&operation.collection),
+            catalog.mixed_index(&operation.collection),
+        );
+        let mut list = self.deferred()?;
+        let may_defer = spec.is_some_and(|spec| deferred::applies_to(spec.data_type))
+            && index.is_none_or(|index| index.building.is_none())
+            && list.deletes.len() < DELETES_MAX;
+        if !may_defer {
+            return Ok(None);
+        }
+        let slice_slots = self.deferred_deletes_min.div_ceil(SLICES_MIN);
+        let Some(plan) = Deferral::plan(&*self, write, slice_slots)? else {
+            return Ok(None);
+        };
+        let conflicts = plan.apply_immediate(self, additions)?;
+        self.spill()?;
+
+        let (root, mut batch) = (
+            SlotName::root(&operation.collection, &operation.key),
+            Batch::new(),
+        );
+        for (last, slice) in plan.slices() {
+            let key = deferred::slice_key(&slot_key::encode(&root.at(last)));
+            batch.put(Family::Meta, &key, &wire::encode_entry(&slice));
+            self.base.write(take(&mut batch))?;
+        }
+        list.deletes.push(Delete {
+            root: slot_key::encode(&root).into(),
+            visible: plan
+                .visible()
+                .map(Path::as_bytes)
+                .map(Bytes::copy_from_slice)
+                .collect(),
+            entry: Bytes::copy_from_slice(&log_index::key(entry.dot)),
+        });
+        list.write(&mut batch);
+        self.base.write(batch)?;
+        self.may_have_deferred = true;
+
+        if let Some(index) = index {
+            let mut moved = Vec::<Moved>::new();
+            for path in plan.visible() {
+                moved.extend(Moved::of(None, path, &self.slot(&root.at(path.clone()))?));
+            }
+            self.delete_rows(index, &root.key)?;
+            self.delete_summary(index, &root.key)?;
+            self.move_elements(index, &root.key, &moved)?;
+        }
+        Ok(Some(conflicts))
+    }
+
+    /// Discards the deletes of the keys whose slots begin with `prefix`.
+    pub(super) fn discard_deletes(
+        &self,
+        prefix: &[u8],
+        batch: &mut Batch,
+    ) -> Result<(), StoreError> {
+        let mut list = self.deferred()?;
+        let before = list.deletes.len();
+        list.deletes
+            .retain(|delete| !delete.root.starts_with(prefix));
+        if list.deletes.len() < before {
+            let slices = deferred::slice_key(prefix);
+            batch.delete_range(Family::Meta, &slices, &end_of(&slices));
+            list.write(batch);
+        }
+        Ok(())
+    }
+}
