@@ -5,6 +5,7 @@
 
 mod databases;
 mod large_keys;
+mod live_state;
 pub mod restoring;
 mod reverting;
 pub mod scratch;

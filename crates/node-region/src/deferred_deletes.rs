@@ -23,6 +23,13 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
             .inspect_err(|why| chores::failed(why))
             .unwrap_or(false);
         while has_more && inner.raft.group.leads() {
+            // Tombstones take space, so they stop where a client's delete would.
+            if let Some(full) = inner.raft.full_disk()
+                && !inner.raft.has_reserve()
+            {
+                chores::failed(full);
+                break;
+            }
             let step = inner.raft.propose_upkeep(Upkeep::ContinueDeletes).await;
             has_more = step.inspect_err(|why| chores::failed(why)).unwrap_or(false);
         }

@@ -194,7 +194,11 @@ impl Keyspace for Space<'_> {
     }
 
     fn page_below(&self, root: &SlotName, after: &Path) -> Outcome<SlotPage> {
-        self.through_transaction(|tx| tx.page_below(root, Some(after)))
+        let Some(mut slots) = self.survivors(root)? else {
+            return self.through_transaction(|tx| tx.page_below(root, Some(after)));
+        };
+        slots.retain(|(path, _)| path > after);
+        Ok(SlotPage { slots, next: None })
     }
 
     fn bulk_deletes_min(&self) -> usize {

@@ -156,6 +156,7 @@ impl Region {
         };
         let applied = applied::read(&*engine)?;
         let catalog = Catalog::read(&*engine)?;
+        let may_have_deferred = crate::records::deferred::exist(&*engine)?;
         Ok(Some(Region {
             retained: Arc::new(retained::read(&*engine)?),
             recovery: Arc::new(recovery::read(&*engine)?),
@@ -168,7 +169,7 @@ impl Region {
             limits: Limits::DEFAULT,
             bulk_deletes_min: BULK_DELETES_MIN,
             deferred_deletes_min: DEFERRED_DELETES_MIN,
-            may_have_deferred: true,
+            may_have_deferred,
         }))
     }
 

@@ -7,14 +7,16 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use atoll_api::http::{BatchItem, RawJson, Reason, VALUE_BYTES_MAX};
+use atoll_api::http::{BatchItem, RawJson, VALUE_BYTES_MAX};
 use atoll_core::extent::ENTRY_BYTES_MAX;
 use atoll_core::home::HomeBy;
 use atoll_core::intent::{Action, Intent, PARTS_MAX, Precondition, Rejection};
 use atoll_core::view::{self, Lens};
 use atoll_core::{Content, DataType, Key, Level, Value, VersionVector, types};
+use atoll_store::engine::Read;
 use atoll_store::query::{self, Slots};
 
+use super::live_state;
 use super::reverting::Newer;
 use super::writing_back::{self, KEY_BYTES, KeyWrite, Sent, TOGETHER_BYTES_MAX};
 use crate::{Data, Write, split};
@@ -164,20 +166,20 @@ async fn fingerprint_after(
     session: &VersionVector,
 ) -> Result<Option<u128>, Failure> {
     data.reach(session, ARRIVAL_TIMEOUT).await?;
-    let (catalog, last) = (data.node().catalog(), last.clone());
+    let (catalog, collection, last) = (data.node().catalog(), &last.collection, last.clone());
     let newer = Newer {
         than: session.clone(),
         after_ms: u64::MAX,
     };
-    let read = data.node().raft().read_aside(move |engine| {
-        let slots = engine.snapshot(|live| query::slots(live, &last.collection, &last.key))?;
+    let read = live_state::read(data, collection, move |live: &dyn Read| {
+        let slots = query::slots(live, &last.collection, &last.key)?;
         let is_present = catalog
             .lens(&last.collection)
             .is_some_and(|lens| types::is_present(&lens, &slots));
         let is_intact = (is_present || last.action == Action::Delete) && !newer.is_in(&slots);
         Ok(is_intact.then(|| view::fingerprint(&slots)))
     });
-    (read.await).map_err(|why| Failure::new(Reason::StorageFailed, why))
+    Box::pin(read).await
 }
 
 /// How many of the first intents to write at once.

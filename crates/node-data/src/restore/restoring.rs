@@ -17,6 +17,7 @@ use atoll_store::query::{self, PageBounds, Slots};
 use atoll_store::{Catalog, StoreError, kinds, restore};
 
 use super::large_keys::{self, LOOKS_INCOMPLETE};
+use super::live_state;
 use super::reverting::{self, Change, Newer, Shown};
 use super::scratch::Scratch;
 use super::writing_back::{KeyWrite, WritingBack};
@@ -362,18 +363,17 @@ impl Restore {
         } else {
             Retains::UpTo(usize::MAX)
         };
-        let read = self.data.read_for_job(retains, move |live, meter| {
+        let read = live_state::read(&self.data, collection, retains, move |live, meter| {
             declared.lens(&name).map_or(Ok(Page::default()), |lens| {
                 page(&old, live, meter, &lens, &bounds)
             })
         });
-        let (keys, next) = read.boxed().await.map_err(|error| {
-            let cause = std::error::Error::source(&error)
-                .map_or_else(|| error.to_string(), ToString::to_string);
-            Failure::new(
-                error.reason(),
-                format!("cannot load the keys of {collection} from {first:?} on: {cause}"),
-            )
+        let (keys, next) = read.boxed().await.map_err(|mut failure: Failure| {
+            failure.detail = format!(
+                "cannot load the keys of {collection} from {first:?} on: {}",
+                failure.detail
+            );
+            failure
         })?;
         let bytes = if is_text { 0 } else { held_bytes(&keys) };
         let _memory = self.data.memory().charge(Pool::Reads, bytes);

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use prost::Message;
 
 use atoll_core::state::SlotName;
-use atoll_core::{DataType, Path};
+use atoll_core::{CollectionName, DataType, Path};
 
 use super::{BadRecord, slot_key};
 use crate::engine::{Batch, Family, Read};
@@ -91,6 +91,18 @@ impl Delete {
 /// When the state cannot be read.
 pub fn exist(read: &dyn Read) -> Result<bool, StoreError> {
     Ok(read.get(Family::Meta, KEY)?.is_some())
+}
+
+/// Whether a delete in this collection still has slices.
+///
+/// # Errors
+/// When the state cannot be read.
+pub fn exist_in(read: &dyn Read, collection: &CollectionName) -> Result<bool, StoreError> {
+    let prefix = slot_key::collection_prefix(collection);
+    let deletes = Deferred::read(read)?.deletes;
+    Ok(deletes
+        .iter()
+        .any(|delete| delete.root.starts_with(&prefix)))
 }
 
 /// Whether a type's deletes can be deferred. Readers of other types skip the lookup.

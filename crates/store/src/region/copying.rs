@@ -210,10 +210,14 @@ impl Work<'_> {
             due_from: Bytes::new(),
             ..theirs
         });
-        // Such a source has not replaced this section.
-        if wire::known_level(head.level)? < Level::BULK_DELETES && deferred::exist(self.read)? {
-            self.direct
-                .delete_range(Family::Meta, deferred::PREFIX, deferred::END);
+        // Such a source has not replaced this section, of which an interrupted copy may have left any part.
+        if wire::known_level(head.level)? < Level::BULK_DELETES {
+            let section = Range {
+                from: Bytes::from_static(deferred::PREFIX),
+                to: Bytes::from_static(deferred::END),
+                ..Range::default()
+            };
+            self.clear(Family::Meta, &section)?;
         }
         let applied = applied::decode(head.applied)?;
         self.next = Applied {

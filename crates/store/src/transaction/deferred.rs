@@ -100,6 +100,8 @@ impl Transaction<'_> {
             }
             batch.delete(Family::Meta, key);
         }
+        // Expiry may read a part next, whose end must not depend on memory.
+        self.spill()?;
         (self.catalog, self.mixed) = outer;
         if part.next.is_none() {
             let mut list = self.deferred()?;

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 
 use atoll_core::expiry::Expiry;
-use atoll_core::intent::{Action, Intent};
+use atoll_core::intent::{Action, Intent, Precondition};
 use atoll_core::types::mixed::Batch;
-use atoll_core::{Level, MemberState, UpdateDelete, types};
+use atoll_core::{Level, MemberState, UpdateDelete, types, view};
 use atoll_dice::Dice;
 use atoll_store::engine::Family;
 use atoll_store::mixed::Space;
@@ -16,7 +16,7 @@ use atoll_store::records::deferred;
 use atoll_store::{Command, Outcome, Upkeep, compare, kinds};
 
 use super::bulk_deletes::{change, transaction};
-use super::commands::{at, intent, key, name, request};
+use super::commands::{at, intent, key, name, provided, put, request};
 use super::engines::{Kind, Seat, identity};
 use super::large::{expire, map_fields, numbers, redis, regions_with, stabilize};
 use super::recovery::ALL;
@@ -97,6 +97,24 @@ fn only_a_write_to_the_deleted_key_waits_for_its_slices() {
     for seat in &regions.seats {
         assert_eq!(read(seat, "hlen k;hget k 98", 4), [":1\r\n", "$1\r\nz\r\n"]);
     }
+}
+
+#[test]
+fn a_fingerprint_is_valid_once_its_collection_has_no_slices() {
+    let mut regions = with_hash();
+    regions.write(0, 2, &redis("del k"));
+    let engine = regions.seats[0].engine().clone();
+    assert!(deferred::exist_in(&*engine, &name("cache")).unwrap());
+    assert!(!deferred::exist_in(&*engine, &name("cach")).unwrap());
+    regions.upkeep(0, &Upkeep::ContinueDeletes);
+    assert!(!deferred::exist_in(&*engine, &name("cache")).unwrap());
+
+    let slots = query::slots(&*engine, &name("cache"), &key("k")).unwrap();
+    let restore = provided(
+        Precondition::Matches(view::fingerprint(&slots)),
+        intent("cache", "k", put(r#"{"hash": {"a": "b"}}"#)),
+    );
+    assert!(regions.write(0, 3, &[restore]).is_some());
 }
 
 #[test]

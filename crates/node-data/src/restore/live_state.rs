@@ -1,0 +1,50 @@
+//! Reads the running store for a restore's conditional writes.
+//!
+//! A deferred delete hides tombstones that a precondition's fingerprint includes. The restore would take the mismatch for a
+//! client's write, and leave the key deleted.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use atoll_api::http::Reason;
+use atoll_core::CollectionName;
+use atoll_node_region::backup::jobs::Failure;
+use atoll_store::StoreError;
+use atoll_store::engine::Read;
+use atoll_store::records::deferred;
+
+use crate::Data;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const ATTEMPTS_MAX: usize = 6000;
+
+/// Runs `work` on a snapshot in which the collection has no deferred delete.
+pub(super) async fn read<T: Send + 'static>(
+    data: &Data,
+    collection: &CollectionName,
+    work: impl Fn(&dyn Read) -> Result<T, StoreError> + Send + Sync + 'static,
+) -> Result<T, Failure> {
+    let work = Arc::new(work);
+    for _ in 0..ATTEMPTS_MAX {
+        let (work, name) = (Arc::clone(&work), collection.clone());
+        let attempt = data.node().raft().read_aside(move |engine| {
+            engine.snapshot(|live| -> Result<Option<T>, StoreError> {
+                if deferred::exist_in(live, &name)? {
+                    return Ok(None);
+                }
+                work(live).map(Some)
+            })
+        });
+        let found: Option<T> = attempt
+            .await
+            .map_err(|why| Failure::new(Reason::StorageFailed, why))?;
+        if let Some(found) = found {
+            return Ok(found);
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    let why = format!(
+        "large keys of {collection} are still being deleted; check the free disk space, then repeat the request"
+    );
+    Err(Failure::new(Reason::StorageFailed, why))
+}
