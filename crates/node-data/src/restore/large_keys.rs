@@ -19,6 +19,7 @@ use atoll_store::query::{self, Slots};
 use super::live_state;
 use super::reverting::Newer;
 use super::writing_back::{self, KEY_BYTES, KeyWrite, Sent, TOGETHER_BYTES_MAX};
+use crate::metered::Retains;
 use crate::{Data, Write, split};
 use atoll_node_region::backup::jobs::Failure;
 
@@ -171,14 +172,20 @@ async fn fingerprint_after(
         than: session.clone(),
         after_ms: u64::MAX,
     };
-    let read = live_state::read(data, collection, move |live: &dyn Read| {
-        let slots = query::slots(live, &last.collection, &last.key)?;
-        let is_present = catalog
-            .lens(&last.collection)
-            .is_some_and(|lens| types::is_present(&lens, &slots));
-        let is_intact = (is_present || last.action == Action::Delete) && !newer.is_in(&slots);
-        Ok(is_intact.then(|| view::fingerprint(&slots)))
-    });
+    // Not metered: the key's page is still charged.
+    let read = live_state::read(
+        data,
+        collection,
+        Retains::Response,
+        move |live: &dyn Read, _| {
+            let slots = query::slots(live, &last.collection, &last.key)?;
+            let is_present = catalog
+                .lens(&last.collection)
+                .is_some_and(|lens| types::is_present(&lens, &slots));
+            let is_intact = (is_present || last.action == Action::Delete) && !newer.is_in(&slots);
+            Ok(is_intact.then(|| view::fingerprint(&slots)))
+        },
+    );
     Box::pin(read).await
 }
 

@@ -14,6 +14,7 @@ use atoll_store::engine::Read;
 use atoll_store::records::deferred;
 
 use crate::Data;
+use crate::metered::{Meter, Retains};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const ATTEMPTS_MAX: usize = 6000;
@@ -22,22 +23,23 @@ const ATTEMPTS_MAX: usize = 6000;
 pub(super) async fn read<T: Send + 'static>(
     data: &Data,
     collection: &CollectionName,
-    work: impl Fn(&dyn Read) -> Result<T, StoreError> + Send + Sync + 'static,
+    retains: Retains,
+    work: impl Fn(&dyn Read, &Meter) -> Result<T, StoreError> + Send + Sync + 'static,
 ) -> Result<T, Failure> {
     let work = Arc::new(work);
     for _ in 0..ATTEMPTS_MAX {
         let (work, name) = (Arc::clone(&work), collection.clone());
-        let attempt = data.node().raft().read_aside(move |engine| {
-            engine.snapshot(|live| -> Result<Option<T>, StoreError> {
-                if deferred::exist_in(live, &name)? {
-                    return Ok(None);
-                }
-                work(live).map(Some)
-            })
+        let attempt = data.read_for_job(retains, move |live, meter| {
+            if deferred::exist_in(live, &name)? {
+                return Ok(None);
+            }
+            work(live, meter).map(Some)
         });
-        let found: Option<T> = attempt
-            .await
-            .map_err(|why| Failure::new(Reason::StorageFailed, why))?;
+        let found: Option<T> = attempt.await.map_err(|error| {
+            let cause = std::error::Error::source(&error)
+                .map_or_else(|| error.to_string(), ToString::to_string);
+            Failure::new(error.reason(), cause)
+        })?;
         if let Some(found) = found {
             return Ok(found);
         }
