@@ -220,7 +220,10 @@ impl EntryWrite<'_> {
 
     /// Whether the removals of a slot, if any, leave nothing that concerns readers or the ledger.
     fn leaves_nothing(&self, writes: &[Cow<'_, SlotWrite>], path: &Path, slot: &mut Slot) -> bool {
+        // Siblings that agree may each have replaced one side of a conflict, which this write then resolves.
+        let may_resolve = slot.siblings.len() > 1 && !slot.history.is_empty() && !writes.is_empty();
         !slot.is_damaged
+            && !may_resolve
             && self.remove_seen(writes, slot).is_some()
             && !slot.counter.is_live()
             && slot
