@@ -151,7 +151,17 @@ impl KeyHistory<'_> {
         earlier.began_ms <= later.ended_ms()
             && dot
                 .zip(later.completion.as_ref())
-                .is_none_or(|(dot, end)| end.vector.covers(dot))
+                .is_none_or(|(dot, end)| end.vector.covers(dot) || self.may_have_void_copy(earlier))
+    }
+
+    /// After a drop has voided a write, a retry logs it again, even in the same region. The dot names only the last copy.
+    fn may_have_void_copy(&self, write: &Operation) -> bool {
+        write.may_have_copies
+            && self.all().any(|one| {
+                one.action == Action::Drop
+                    && one.began_ms <= write.ended_ms()
+                    && !self.precedes(one, write)
+            })
     }
 }
 

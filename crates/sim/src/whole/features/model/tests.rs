@@ -134,6 +134,22 @@ fn a_delete_that_a_drop_voids_spares_only_a_retried_write() {
 }
 
 #[test]
+fn a_write_is_visible_before_its_dot_only_if_it_was_retried_across_a_drop() {
+    for (may_have_copies, last, expected) in [
+        (true, Drop, "ok"),
+        (false, Drop, "no-loss"),
+        (true, Delete, "no-loss"),
+    ] {
+        let mut history = history(&[Write(1), Write(2), read(&[2]), last], None);
+        history.operations[1].may_have_copies = may_have_copies;
+        if let Some(end) = &mut history.operations[1].completion {
+            (end.at_ms, end.dot) = (5000, Some(Dot::new(ReplicaId(2), 2)));
+        }
+        assert_eq!(verdict(Kind::Document, None, &history), expected);
+    }
+}
+
+#[test]
 fn a_reply_in_flight_from_a_destroyed_region_proves_no_durability() {
     for (destroyed_ms, expected) in [(999, "no-loss"), (1010, "ok"), (1011, "no-loss")] {
         let mut history = history(&[Write(1), read(&[])], None);
