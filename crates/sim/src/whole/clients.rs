@@ -29,6 +29,8 @@ pub(super) struct Client {
     /// The region's nodes as `http://host:port`.
     pub(super) servers: Vec<String>,
     pub(super) keys: u64,
+    /// If set, the client only reads, each time from a random node. Other clients soon block in a write to an isolated node.
+    pub(super) only_reads: Option<Freshness>,
     pub(super) mischief: Option<Mischief>,
     pub(super) network: Network,
     pub(super) dice: Dice,
@@ -51,10 +53,20 @@ impl Client {
         while !self.stop.get() {
             tokio::time::sleep(self.dice.ms(1, 120)).await;
             let key = format!("{}-{}", self.region_name, self.dice.below(self.keys));
-            if self.dice.one_in(2) {
+            if let Some(how) = self.only_reads {
+                memory.connection = None;
+                // The first response starts the session.
+                let how = memory.session.token().map_or(Freshness::Any, |_| how);
+                self.read(&mut memory, &key, how).await;
+            } else if self.dice.one_in(2) {
                 self.write(&mut memory, &key).await;
             } else {
-                self.read(&mut memory, &key).await;
+                let how = match self.dice.below(10) {
+                    0..5 => Freshness::Leader,
+                    5..8 => Freshness::Session,
+                    _ => Freshness::Any,
+                };
+                self.read(&mut memory, &key, how).await;
             }
         }
     }
@@ -80,12 +92,7 @@ impl Client {
         self.history.borrow_mut().end(place, answer);
     }
 
-    async fn read(&mut self, memory: &mut Memory, key: &str) {
-        let how = match self.dice.below(10) {
-            0..5 => Freshness::Leader,
-            5..8 => Freshness::Session,
-            _ => Freshness::Any,
-        };
+    async fn read(&mut self, memory: &mut Memory, key: &str, how: Freshness) {
         let mut headers = HeaderMap::new();
         let asked_for = match (how, self.mischief) {
             (Freshness::Leader, Some(Mischief::StaleLeaders))

@@ -15,7 +15,7 @@ use super::clients::Client;
 use super::departures::{Departures, Lost};
 use super::end::NodeEnd;
 use super::faults::Faults;
-use super::history::{Asked, Shared};
+use super::history::{Asked, Freshness, Shared};
 use super::invariants::{acknowledged, dots, equal, linearizable, majority, once, sessions};
 use super::machine::{Machine, State};
 use super::network::Card;
@@ -286,21 +286,30 @@ impl<'a> Torment<'a> {
 
     fn start_clients(&mut self) {
         let mut clients = Vec::new();
-        let each = 2 + self.dice.index(3);
+        let mut roles = vec![None; 2 + self.dice.index(3)];
+        if self.scenario == Scenario::IsolatedLeader {
+            roles.extend([Some(Freshness::Leader), Some(Freshness::Session)]);
+        }
         let keys = self.dice.between(2, 6);
         for (region, name) in REGIONS.iter().enumerate().take(self.plan.regions) {
             let nodes = self.machines.iter().filter(|m| m.region == region);
             let servers: Vec<String> = nodes.map(|machine| address(&machine.name)).collect();
-            for _ in 0..each {
+            for &only_reads in &roles {
+                // Readers draw nothing, so that they do not change the faults of a seed.
+                let seed = match only_reads {
+                    Some(_) => clients.len() as u64,
+                    None => self.dice.draw(),
+                };
                 clients.push(Client {
                     number: clients.len() + 1,
                     region,
                     region_name: (*name).to_owned(),
                     servers: servers.clone(),
                     keys,
+                    only_reads,
                     mischief: self.mischief,
                     network: Network::Other(Arc::new(Card(Power::on()))),
-                    dice: Dice::new(self.dice.draw()),
+                    dice: Dice::new(seed),
                     history: Rc::clone(&self.history),
                     stop: Rc::clone(&self.stops[region]),
                 });
@@ -431,8 +440,9 @@ impl<'a> Torment<'a> {
         dots::check(&history, &ends)?;
         once::check(&ends)?;
         equal::check(&ends)?;
-        sessions::check(&history, &ends, &lost)?;
-        linearizable::check(&history)
+        // A stale `leader` read often breaks its session too, which is only a consequence.
+        linearizable::check(&history)?;
+        sessions::check(&history, &ends, &lost)
     }
 
     pub(super) fn ends(&self) -> Result<Vec<NodeEnd>, Violation> {
