@@ -220,8 +220,9 @@ impl EntryWrite<'_> {
 
     /// Whether the removals of a slot, if any, leave nothing that concerns readers or the ledger.
     fn leaves_nothing(&self, writes: &[Cow<'_, SlotWrite>], path: &Path, slot: &mut Slot) -> bool {
-        // Siblings that agree may each have replaced one side of a conflict, which this write then resolves.
-        let may_resolve = slot.siblings.len() > 1 && !slot.history.is_empty() && !writes.is_empty();
+        // Expiry or separate writes may have moved both sides of an open conflict into history. This write then resolves it.
+        let has_one_value = matches!(&slot.siblings[..], [only] if only.content.is_live());
+        let may_resolve = !has_one_value && !slot.history.is_empty() && !writes.is_empty();
         !slot.is_damaged
             && !may_resolve
             && self.remove_seen(writes, slot).is_some()
