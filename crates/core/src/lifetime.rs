@@ -17,7 +17,6 @@ use crate::content::Content;
 use crate::counter::Floor;
 use crate::entry::{Merging, Operation, SlotWrite};
 use crate::expiry::Expires;
-use crate::hlc::Timestamp;
 use crate::ids::Dot;
 use crate::intent::Intent;
 use crate::level::Level;
@@ -105,13 +104,6 @@ impl Slot {
         }) {
             kept.push(ended.remove(place));
         }
-        // The mark of a replaced twin renews nothing, but it still dates the earlier writes that it has seen.
-        ended.extend(self.siblings.iter().filter(|old| {
-            old.provenance.retracted == Some(Retracted::Replaced)
-                && old.lifetime().is_some()
-                && old.expires_by(Some(cutoff_ms))
-                && kept.iter().all(|new| old.expires_by(new.created_ms()))
-        }));
         let expires = ended.iter().filter_map(|v| self.expiry_of(v)).max()?;
         if kept.iter().all(|v| v.lifetime().is_none()) {
             let data = Data::Roots(ended.iter().map(|v| v.dot).collect());
@@ -246,11 +238,6 @@ impl Version {
     /// Whether this mark has no expiry of its own, and accepts a concurrent one.
     pub(crate) fn yields_to(&self, expires: Expires) -> bool {
         self.is_passive() && self.written().millis() < expires.at
-    }
-
-    /// When the lifetime of this mark began.
-    fn created_ms(&self) -> Option<u64> {
-        Some(Timestamp(self.lifetime()?.first).millis())
     }
 
     fn expires_by(&self, until_ms: Option<u64>) -> bool {

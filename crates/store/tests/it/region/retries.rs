@@ -301,38 +301,6 @@ fn a_write_after_the_expiry_of_one_copy_starts_from_nothing() {
 }
 
 #[test]
-fn a_replaced_copy_keeps_earlier_writes_out_of_a_later_lifetime() {
-    for (collection, write, expected) in [
-        ("c", r#"{"increment":N}"#, "12"),
-        ("s", r#"{"add":[N]}"#, "[4,8]"),
-    ] {
-        let mut regions = store(2);
-        let expiring = |item: &str| {
-            [Intent {
-                expiry: Some(Expiry::After(100)),
-                ..intent(collection, "k", ops(&write.replace('N', item)))
-            }]
-        };
-        regions.write(0, 10, &expiring("1"));
-        for place in 0..2 {
-            assert!(send(&mut regions, place, 20, "a", &expiring("2")));
-        }
-        regions.write(1, 500, &expiring("4"));
-        converge(&mut regions);
-        regions.write(1, 510, &expiring("8"));
-        converge(&mut regions);
-        let (region, collection) = (regions.seats[0].region(), name(collection));
-        let mut slots = query::slots(&**region.engine(), &collection, &key("k")).unwrap();
-        atoll_core::expiry::hide(&mut slots, || at(520).millis());
-        let lens = region.catalog().lens(&collection).unwrap();
-        let Answer::One(value) = types::answer(&lens, &slots) else {
-            panic!("{slots:?}");
-        };
-        assert_eq!(String::from_utf8_lossy(&value.data), expected);
-    }
-}
-
-#[test]
 fn a_copy_does_not_cancel_a_later_expiry() {
     let mut regions = store(2);
     for place in 0..2 {
