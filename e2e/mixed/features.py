@@ -84,6 +84,7 @@ def delete_at_home(eu: Node, _us: Node) -> None:
     key = {"collection": "homed", "key": "eu"}
     batch = {"operations": [{**key, "put": {"region": "us"}}, {**key, "delete": True}]}
     until("the home regions are in force", lambda: eu.call("POST", "/v1/batch", batch))
+    eu.call("PUT", key_path("homed", "kept"), {"region": "eu"})
 
 
 def change_policy(eu: Node, _us: Node) -> None:
