@@ -162,15 +162,11 @@ async fn check_feed(
         .require(world, region)
         .await?;
     for change in feed.body.lines().flat_map(serde_json::from_str::<Value>) {
-        match (
-            change["key"].as_str().unwrap_or_default(),
-            change.get("value"),
-        ) {
-            ("", _) => copy.clear(),
-            (key, Some(value)) if change["deleted"] != true => {
-                copy.insert(key.to_owned(), value.clone());
-            }
-            (key, _) => drop(copy.remove(key)),
+        match change["key"].as_str().unwrap_or_default() {
+            "" => copy.clear(),
+            key if change["deleted"] == true => drop(copy.remove(key)),
+            // As in `list`, siblings give null. A collection has them if it is no longer `Majority`.
+            key => drop(copy.insert(key.to_owned(), change["value"].clone())),
         }
     }
     ensure(copy == *values, "change-feed", || {
