@@ -79,7 +79,7 @@ impl Lifetime {
         self.first > 0
     }
 
-    fn overlaps(self, other: Lifetime) -> bool {
+    pub(crate) fn overlaps(self, other: Lifetime) -> bool {
         self.first <= other.last && other.first <= self.last
     }
 }

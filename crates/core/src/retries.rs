@@ -39,11 +39,13 @@ pub enum Retraction {
     Changes(Dot, Arc<Copies>),
 }
 
-/// Why a version is hidden. It remains a sibling, so that the ledger does not depend on when a retraction arrives.
+/// The state of a retracted version. It remains a sibling, so that the ledger does not depend on when a retraction arrives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Retracted {
     /// Another version replaces it. Two requests can replace each other, so it is visible if no other version is.
     Replaced,
+    /// A root mark that is visible, because it holds the expiry of earlier writes and its twin's lifetime has ended.
+    Kept,
     /// It was removed without a successor, and is never visible.
     Removed,
 }
@@ -164,7 +166,7 @@ pub(crate) fn visible<'a>(
 ) -> impl Iterator<Item = &'a Version> + Clone {
     let has_unretracted = versions.clone().any(|v| v.provenance.retracted.is_none());
     let shown = (!has_unretracted).then_some(Retracted::Replaced);
-    versions.filter(move |v| v.provenance.retracted == shown)
+    versions.filter(move |v| [shown, Some(Retracted::Kept)].contains(&v.provenance.retracted))
 }
 
 fn is_on(operation: &Operation, at: &SlotName) -> bool {

@@ -1,5 +1,7 @@
 //! Finds the versions in a slot whose request a later write has replaced.
 
+mod expiring;
+
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
@@ -46,9 +48,11 @@ pub(super) fn retractions<S: TwinState>(
             twins,
             voided,
         };
-        if let Some(how) = survivor.verdict()?
-            && Some(how) > version.provenance.retracted
-        {
+        let Some(verdict) = survivor.verdict()? else {
+            continue;
+        };
+        let how = survivor.preserve_expiry(verdict)?;
+        if Some(how) > version.provenance.retracted {
             writes.push(survivor.retraction(how)?.write(at));
         }
     }

@@ -132,6 +132,9 @@ pub(super) mod pb {
         /// Version: whether it is a Document's object of level 1.
         #[prost(bool, tag = "7")]
         pub is_level_one_object: bool,
+        /// Version: whether it is a root mark that stays visible.
+        #[prost(bool, tag = "8")]
+        pub is_kept: bool,
         /// Addition: fraction.
         #[prost(bytes = "vec", tag = "15")]
         pub fraction: Vec<u8>,
@@ -332,6 +335,7 @@ impl From<Retraction> for pb::Retraction {
                 replica: dot.replica.0,
                 seq: dot.seq,
                 is_removed: how == Retracted::Removed,
+                is_kept: how == Retracted::Kept,
                 ..pb::Retraction::default()
             },
             Retraction::LevelOneObject(dot) => pb::Retraction {
@@ -372,6 +376,7 @@ impl TryFrom<pb::Retraction> for Retraction {
             delta,
             copies,
             is_level_one_object,
+            is_kept,
             fraction,
         } = retraction;
         let replica = ReplicaId(replica);
@@ -382,6 +387,7 @@ impl TryFrom<pb::Retraction> for Retraction {
             ));
         }
         Ok(match (index, is_removed) {
+            (0, false) if is_kept => Retraction::Version(Dot::new(replica, seq), Retracted::Kept),
             (0, false) => Retraction::Version(Dot::new(replica, seq), Retracted::Replaced),
             (0, true) if is_level_one_object => Retraction::LevelOneObject(Dot::new(replica, seq)),
             (0, true) => Retraction::Version(Dot::new(replica, seq), Retracted::Removed),

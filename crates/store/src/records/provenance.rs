@@ -39,6 +39,7 @@ pub(super) fn to_pb(provenance: &Provenance) -> Option<ProvenancePb> {
         is_derived: *is_derived,
         deletes: *deletes,
         is_removed: retracted.map(|how| how == Retracted::Removed),
+        is_kept: *retracted == Some(Retracted::Kept),
     })
 }
 
@@ -64,6 +65,7 @@ pub(super) fn from_pb(
         deletes: message.deletes,
         retracted: message.is_removed.map(|is_removed| match is_removed {
             true => Retracted::Removed,
+            false if message.is_kept => Retracted::Kept,
             false => Retracted::Replaced,
         }),
     })
@@ -115,6 +117,8 @@ pub(super) struct ProvenancePb {
     is_derived: bool,
     #[prost(message, optional, boxed, tag = "13")]
     life: Option<Box<LifePb>>,
+    #[prost(bool, tag = "14")]
+    is_kept: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -164,10 +164,12 @@ impl Transaction<'_> {
         other: Dot,
     ) -> Result<bool, StoreError> {
         let context = operation.context.as_ref().unwrap_or(&entry.dependencies);
-        if self
-            .twins(other)?
-            .iter()
-            .any(|twin| context.covers(twin.dot))
+        // A mark can be kept after its twin was deleted. A write without an expiry then needs an objection to that mark.
+        if operation.expires.is_some()
+            && self
+                .twins(other)?
+                .iter()
+                .any(|twin| context.covers(twin.dot))
         {
             return Ok(true);
         }
