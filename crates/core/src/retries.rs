@@ -81,6 +81,9 @@ pub trait TwinState: ReadState {
 
     /// Whether the collection is declared with the type Document.
     fn holds_documents(&self, collection: &CollectionName) -> bool;
+
+    /// Counts records that a check has read towards [`COMMAND_WORK_MAX`](crate::extent::COMMAND_WORK_MAX).
+    fn count_reads(&self, records: usize);
 }
 
 /// The operations that retract the surviving twins in these slots, which are sorted. `only` limits the check of
@@ -157,6 +160,21 @@ impl Operation {
     #[must_use]
     pub fn is_retraction(&self) -> bool {
         matches!(self.writes.first(), Some(SlotWrite::Retract { .. }))
+    }
+
+    /// Whether it makes a root mark [`Retracted::Kept`].
+    #[must_use]
+    pub fn keeps_mark(&self) -> bool {
+        self.is_retraction()
+            && self.writes.stream().any(|write| {
+                matches!(
+                    &*write,
+                    SlotWrite::Retract {
+                        retraction: Retraction::Version(_, Retracted::Kept),
+                        ..
+                    }
+                )
+            })
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use atoll_core::entry::IndexedEntry;
+use atoll_core::extent::READ_WORK;
 use atoll_core::idempotency::Application;
 use atoll_core::retries::{self, Addition, Generation, Retraction, Twin, TwinState};
 use atoll_core::state::{ReadState, SlotName, WriteState};
@@ -44,6 +45,11 @@ impl Transaction<'_> {
                 && let Some(piece) = operation.writes.last()
             {
                 self.note_unchecked(&operation.slot(piece.path()))?;
+            }
+            // The origin may have lacked a write that must not expire with the mark.
+            if !is_local && operation.keeps_mark() {
+                self.finish_delete(&operation.collection, &operation.key)?;
+                self.note_unchecked(&operation.slot(&Path::root()))?;
             }
             let has_seen_all = (is_local && operation.context.is_none())
                 || context.covers_all(self.twin_vector()?);
@@ -282,6 +288,10 @@ impl TwinState for Transaction<'_> {
             .as_ref()
             .and_then(|catalog| catalog.collections.get(collection));
         spec.is_some_and(|spec| spec.data_type == DataType::Document)
+    }
+
+    fn count_reads(&self, records: usize) {
+        self.spend(records * READ_WORK);
     }
 
     fn twins(&self, dot: Dot) -> Result<Vec<Twin>, StoreError> {

@@ -1,6 +1,6 @@
 //! Decides what becomes of a twin's expiring root mark. The mark has replaced those of earlier writes, so it holds their expiry too.
 //!
-//! Invariant: a mark is kept only if its twin's lifetime has ended, and it imposes its expiry on no write that it has not seen.
+//! Invariant: a mark is kept only if its twin's lifetime has ended. Another region may know better, so each one checks a kept mark again.
 
 use super::{Survivor, retractions};
 use crate::entry::{IndexedEntry, SlotWrite};
@@ -21,7 +21,7 @@ impl<S: TwinState> Survivor<'_, S> {
             return Ok(verdict);
         };
         let was_kept = own.retracted == Some(Retracted::Kept);
-        let (mut is_renewed, mut stays) = (false, false);
+        let (mut has_successor, mut is_outlived) = (false, false);
         for other in &self.slot.siblings {
             let Some(context) = self.context_of_successor(other)? else {
                 continue;
@@ -33,12 +33,12 @@ impl<S: TwinState> Survivor<'_, S> {
                     verdict
                 });
             }
-            let is_late = other.written().millis() >= expires.at;
-            is_renewed |= !is_late && other.expires().is_none_or(|end| end.at >= expires.at);
-            // An outlived mark without data is harmless, so a backlog of successors need not read the key each time.
-            stays |= is_late || was_kept;
+            has_successor = true;
+            is_outlived |= other.written().millis() >= expires.at;
         }
-        let keeps = !is_renewed && (stays || self.is_needed(&life.seen)?);
+        // A backlog of successors must not read the key each time. An outlived mark without data is harmless.
+        let is_decided = has_successor && own.retracted.is_some();
+        let keeps = is_outlived || (!is_decided && self.is_needed(&life.seen)?);
         Ok(if keeps { Retracted::Kept } else { verdict })
     }
 
@@ -106,6 +106,7 @@ impl<S: TwinState> Survivor<'_, S> {
 
     /// The dots of a slot's live versions and sums, once its own twins are retracted.
     fn remaining(&self, at: &SlotName, mut slot: Slot) -> Result<Vec<Dot>, S::Error> {
+        self.state.count_reads(1 + slot.counter.discounts.len());
         let mut writes = retractions(self.state, at, &slot, self.voided)?;
         writes.extend(additions::retractions(self.state, at, &slot.counter, None)?);
         for write in &writes {
