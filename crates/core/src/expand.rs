@@ -110,33 +110,23 @@ fn demand<S: ReadState>(
     keyed: &Keyed<'_, S>,
     precondition: Precondition,
 ) -> Result<(), Failure<S::Error>> {
-    // A plain key is present if one of its slots alone makes it so.
-    let is_streamed = keyed.lens.spec.data_type.has_plain_keys();
-    let is_text = keyed.lens.spec.data_type == crate::DataType::Text;
-    let slots = if is_streamed || is_text {
-        vec![(Path::root(), keyed.slot(&Path::root())?)]
-    } else {
-        keyed.all()?
-    };
+    let root = [(Path::root(), keyed.slot(&Path::root())?)];
     let (mut present, mut fingerprint) = (
-        types::is_present(&keyed.lens, &slots),
-        view::fingerprint(&slots),
+        types::is_present(&keyed.lens, &root),
+        view::fingerprint(&root),
     );
-    if is_streamed {
-        keyed.each_below(&Path::root(), &mut |path, slot| {
-            let one = [(path, slot)];
-            present = present || types::is_present(&keyed.lens, &one);
-            fingerprint = view::extend_fingerprint(fingerprint, &one);
-        })?;
-    } else if is_text {
-        let mut text = crate::text::Text::default();
-        keyed.each_below(&Path::root(), &mut |path, slot| {
-            let one = [(path, slot)];
+    let mut text = crate::text::Text::default();
+    keyed.each_below(&Path::root(), &mut |path, slot| {
+        let one = [(path, slot)];
+        if keyed.lens.spec.data_type == crate::DataType::Text {
             text.add_outline(&one);
-            fingerprint = view::extend_fingerprint(fingerprint, &one);
-        })?;
-        present = text.is_present();
-    }
+        } else {
+            // Any other key is present if one of its slots alone makes it so.
+            present = present || types::is_present(&keyed.lens, &one);
+        }
+        fingerprint = view::extend_fingerprint(fingerprint, &one);
+    })?;
+    present |= text.is_present();
     let (holds, problem) = match precondition {
         Precondition::Matches(tag) => (
             fingerprint == tag,

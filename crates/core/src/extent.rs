@@ -82,6 +82,11 @@ impl Extent {
         self.add(size(operation))
     }
 
+    /// Counts a write without a value.
+    pub(crate) fn add_path(&self, path: &Path) -> Result<(), Rejection> {
+        self.add(FRAMING_BYTES + path.as_bytes().len())
+    }
+
     /// Counts bytes of the entry.
     pub(crate) fn add(&self, more: usize) -> Result<(), Rejection> {
         self.spend(more);

@@ -118,6 +118,9 @@ pub fn add_ancestors<S: ReadState>(
             history.keeps(own, stable)
         };
         extent.add(keeps.bytes())?;
+        if slot.held_bytes() > 2 * keeps.bytes() {
+            keeps.detach();
+        }
     }
     Ok(())
 }

@@ -65,6 +65,31 @@ pub struct Ancestor {
 }
 
 impl Keeps {
+    /// Copies its values, which are slices of a record that may be much larger.
+    pub(crate) fn detach(&mut self) {
+        let copy = |value: &mut Value| value.data = bytes::Bytes::copy_from_slice(&value.data);
+        match self {
+            Keeps::Nothing | Keeps::Document => {}
+            Keeps::Ancestors(all) => Arc::make_mut(all)
+                .iter_mut()
+                .map(|one| &mut one.value)
+                .for_each(copy),
+            Keeps::Changes(changes) => {
+                let changes: &mut Changes = Arc::make_mut(changes);
+                changes.from.iter_mut().for_each(copy);
+                for mut one in std::mem::take(&mut changes.copies.0) {
+                    one.to = bytes::Bytes::copy_from_slice(&one.to);
+                    one.from = one.from.as_deref().map(bytes::Bytes::copy_from_slice);
+                    changes.copies.0.insert(one);
+                }
+                for change in &mut changes.earlier {
+                    change.from.iter_mut().for_each(copy);
+                    copy(&mut change.to);
+                }
+            }
+        }
+    }
+
     /// The ancestors, if any.
     #[must_use]
     pub fn ancestors(&self) -> &[Ancestor] {

@@ -69,6 +69,15 @@ impl Scalar {
         }
     }
 
+    /// The same value with the order that [`Scalar::as_bytes`] returned, which may include a second value.
+    #[must_use]
+    pub fn with_bytes(self, bytes: Vec<u8>) -> Scalar {
+        Scalar {
+            json: self.json,
+            bytes,
+        }
+    }
+
     /// The value.
     #[must_use]
     pub fn json(&self) -> &Json {

@@ -14,6 +14,9 @@ use crate::provenance::{Keeps, Provenance};
 use crate::retries;
 use crate::version_vector::VersionVector;
 
+/// A reader that collects slots up to a limit counts at least this fraction of [`Slot::held_bytes`].
+pub(crate) const HELD_DIVISOR: usize = 16;
+
 /// The smallest version that is concurrent with another one: what its ledger row names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Partner {
@@ -159,6 +162,26 @@ impl Slot {
     #[must_use]
     pub fn may_hide_siblings(&self) -> bool {
         self.has_retracted() || least_deleted(self.siblings.iter()).count() < self.siblings.len()
+    }
+
+    /// The bytes of all values and their ancestors. Any one value keeps them all in memory, because it is a slice of their record.
+    #[must_use]
+    pub fn held_bytes(&self) -> usize {
+        self.siblings
+            .iter()
+            .map(|version| version.content.value_bytes() + version.provenance.keeps.bytes())
+            .sum()
+    }
+
+    /// Empties everything in a copy that refers to its record.
+    pub(crate) fn forget_values(&mut self) {
+        self.inline_history = Bytes::new();
+        for version in &mut self.siblings {
+            version.provenance.keeps = Keeps::Nothing;
+            if let Content::Value(value) = &mut version.content {
+                value.data = Bytes::new();
+            }
+        }
     }
 
     /// Inserts a version in its place.

@@ -106,7 +106,7 @@ pub trait ReadState {
     /// When the storage fails.
     fn slot(&self, at: &SlotName) -> Result<Slot, Self::Error>;
 
-    /// All slots strictly below that name's path, in path order.
+    /// All slots strictly below that name's path, in path order. Only for paths with a few slots for each region.
     ///
     /// # Errors
     /// When the storage fails.

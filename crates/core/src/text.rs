@@ -158,14 +158,18 @@ impl Text {
         Text { parts, deletes }
     }
 
-    /// Adds slots without the bytes of their updates, and in no order of time. That suffices to decide about deletes.
+    /// Adds slots to an outline, whose only part has no content and covers the updates of all pieces.
     pub(crate) fn add_outline(&mut self, slots: &[(Path, Slot)]) {
         let Text { parts, deletes } = Text::of(slots);
         self.deletes.extend(deletes);
-        self.parts.extend(parts.into_iter().map(|part| Part {
-            update: Bytes::new(),
-            ..part
-        }));
+        for mut part in parts {
+            if let Some(earlier) = self.parts.pop() {
+                part.typed.merge(&earlier.typed);
+                part.updates = Updates::union(part.updates.iter().chain(&earlier.updates));
+            }
+            part.update = Bytes::new();
+            self.parts.push(part);
+        }
     }
 
     /// What has to be merged to read it, oldest first.
@@ -291,5 +295,42 @@ mod tests {
         };
         assert!(hidden.has_edits_outside(&up_to(5)));
         assert!(!hidden.has_edits_outside(&up_to(6)));
+    }
+
+    #[test]
+    fn an_outline_has_one_part_that_covers_all_pieces() {
+        let slots = Vec::from_iter((1..=200_u64).map(|n| {
+            let dot = Dot::new(ReplicaId(n % 3), n * 37 % 211);
+            let part = PartPb {
+                update: Bytes::from_static(b"update"),
+                ..PartPb::default()
+            };
+            let SlotWrite::Assign { path, content, .. } = piece::put(
+                Kind::Update.path_of(dot.replica).child(&n.to_be_bytes()),
+                &part,
+            ) else {
+                panic!("a piece is assigned");
+            };
+            let mut slot = Slot::default();
+            slot.insert(crate::Version {
+                dot,
+                time: Timestamp(n),
+                content,
+                creates: true,
+                provenance: Default::default(),
+                conflict: Default::default(),
+            });
+            (path, slot)
+        }));
+        let (whole, mut outline) = (Text::of(&slots), Text::default());
+        for page in slots.chunks(7) {
+            outline.add_outline(page);
+        }
+        assert_eq!((outline.parts.len(), outline.bytes()), (1, 0));
+        assert_eq!(super::typed(&outline.parts), super::typed(&whole.parts));
+        assert_eq!(
+            outline.parts[0].updates,
+            Updates::union(whole.parts.iter().flat_map(|part| &part.updates))
+        );
     }
 }

@@ -60,13 +60,6 @@ pub(crate) struct Keyed<'a, S> {
 }
 
 impl<S: ReadState> Keyed<'_, S> {
-    /// All slots of the key, in path order.
-    pub(crate) fn all(&self) -> Result<Vec<(Path, Slot)>, Failure<S::Error>> {
-        let mut slots = vec![(Path::root(), self.slot(&Path::root())?)];
-        slots.extend(self.below(&Path::root())?);
-        Ok(slots)
-    }
-
     /// The name of one of the key's slots.
     pub(crate) fn name(&self, path: &Path) -> SlotName {
         SlotName {
@@ -80,17 +73,17 @@ impl<S: ReadState> Keyed<'_, S> {
         self.state.slot(&at).map_err(Failure::State)
     }
 
-    pub(crate) fn below(&self, path: &Path) -> Result<Vec<(Path, Slot)>, Failure<S::Error>> {
-        let at = self.name(path);
-        let slots = self.state.below(&at).map_err(Failure::State)?;
-        for (_, slot) in &slots {
-            self.extent.load(slot);
-        }
-        self.extent.read(slots.len())?;
-        Ok(slots)
+    pub(crate) fn any_below(
+        &self,
+        path: &Path,
+        test: impl Fn(&Slot) -> bool,
+    ) -> Result<bool, Failure<S::Error>> {
+        let mut found = false;
+        self.each_below(path, &mut |_, slot| found |= test(&slot))?;
+        Ok(found)
     }
 
-    /// [`Keyed::below`] for a key that may not fit into memory.
+    /// Visits the slots below a path, and counts them as work. A key may not fit into memory, so nothing returns them all.
     pub(crate) fn each_below(
         &self,
         path: &Path,

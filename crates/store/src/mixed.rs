@@ -16,7 +16,7 @@ use crate::engine::{Decoded, Family, Read};
 use crate::records::deferred::Deferred;
 use crate::records::index::Index;
 use crate::records::{slot, slot_key};
-use crate::transaction::Transaction;
+use crate::transaction::{PAGE_BYTES, Transaction};
 use crate::{Catalog, StoreError};
 
 /// One instant of a region.
@@ -104,19 +104,28 @@ impl<'a> Space<'a> {
         Ok(self.deferred.get_or_init(|| found))
     }
 
-    /// The visible slots below the root, if the key has a deferred delete.
-    fn survivors(&self, root: &SlotName) -> Outcome<Option<Vec<(Path, Slot)>>> {
-        let Some(delete) = self.deferred()?.of(root) else {
+    /// One page of the visible slots below `at`, if its key has a deferred delete.
+    fn survivors(&self, at: &SlotName, after: &Path) -> Outcome<Option<SlotPage>> {
+        let Some(delete) = self.deferred()?.of(at) else {
             return Ok(None);
         };
-        let mut slots = Vec::new();
-        for path in self.noted(delete.visible_paths().map_err(StoreError::from))? {
-            let slot = self.slot(&root.at(path.clone()))?;
+        let mut paths = self.noted(delete.visible_paths().map_err(StoreError::from))?;
+        paths.retain(|path| path > after && path.as_bytes().starts_with(at.path.as_bytes()));
+        let (mut slots, mut bytes) = (Vec::new(), 0_usize);
+        for path in paths {
+            let slot = self.slot(&at.at(path.clone()))?;
+            bytes += slot.held_bytes();
             if !slot.is_empty() {
-                slots.push((path, slot));
+                slots.push((path.clone(), slot));
+            }
+            if bytes >= PAGE_BYTES {
+                return Ok(Some(SlotPage {
+                    slots,
+                    next: Some(path),
+                }));
             }
         }
-        Ok(Some(slots))
+        Ok(Some(SlotPage { slots, next: None }))
     }
 
     fn index(&self, collection: &CollectionName) -> Outcome<&Index> {
@@ -175,30 +184,31 @@ impl Keyspace for Space<'_> {
             .map(|found| found.value))
     }
 
-    fn below(&self, root: &SlotName) -> Outcome<Vec<(Path, Slot)>> {
-        match self.survivors(root)? {
-            Some(slots) => Ok(slots),
-            None => self.through_transaction(|tx| tx.below(root)),
-        }
+    fn keeps_values(&self) -> bool {
+        matches!(self.state, State::Stored(_))
     }
 
     fn each_below(&self, root: &SlotName, visit: &mut dyn FnMut(Path, Slot)) -> Outcome<usize> {
-        let Some(slots) = self.survivors(root)? else {
+        if self.deferred()?.of(root).is_none() {
             return self.through_transaction(|tx| tx.each_below(root, visit));
-        };
-        let count = slots.len();
-        for (path, slot) in slots {
-            visit(path, slot);
+        }
+        let (mut next, mut count) = (Some(root.path.clone()), 0_usize);
+        while let Some(after) = next {
+            let page = self.page_below(root, &after)?;
+            count += page.slots.len();
+            for (path, slot) in page.slots {
+                visit(path, slot);
+            }
+            next = page.next;
         }
         Ok(count)
     }
 
     fn page_below(&self, root: &SlotName, after: &Path) -> Outcome<SlotPage> {
-        let Some(mut slots) = self.survivors(root)? else {
-            return self.through_transaction(|tx| tx.page_below(root, Some(after)));
-        };
-        slots.retain(|(path, _)| path > after);
-        Ok(SlotPage { slots, next: None })
+        match self.survivors(root, after)? {
+            Some(page) => Ok(page),
+            None => self.through_transaction(|tx| tx.page_below(root, Some(after))),
+        }
     }
 
     fn bulk_deletes_min(&self) -> usize {

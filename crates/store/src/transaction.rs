@@ -19,6 +19,7 @@ mod ledger_changes;
 mod ledger_values;
 mod mixed;
 mod overlay;
+mod parked;
 mod prune;
 mod records;
 mod resolution;
@@ -49,6 +50,7 @@ use atoll_core::state::{
 use atoll_core::types::mixed::hidden_increments;
 use atoll_core::{Dot, Entry, Path, Slot, Timestamp, VersionVector};
 
+pub(crate) use self::below::PAGE_BYTES;
 pub(crate) use self::deferred::DEFERRED_DELETES_MIN;
 pub(crate) use self::due::{Horizon, Look};
 pub(crate) use self::idempotency::{KEYS_A_CALL, Retention};
@@ -56,6 +58,7 @@ pub(crate) use self::index::Review;
 pub(crate) use self::mixed::Moved;
 pub(crate) use self::overlay::Changes;
 use self::overlay::Overlay;
+pub(crate) use self::parked::Parked;
 pub(crate) use self::scratch::ScratchSet;
 pub(crate) use self::slots::Damage;
 pub(crate) use self::spill::{ITEM_BYTES, Limits};
@@ -479,8 +482,7 @@ impl ReadState for Transaction<'_> {
     type Error = StoreError;
 
     fn slot(&self, at: &SlotName) -> Result<Slot, StoreError> {
-        // A root has to stay, since writing it must remove the record of its former expiry.
-        if !at.path.is_root() && self.is_large() {
+        if self.is_large() {
             return self.slots.borrow_mut().peek(&self.base, at);
         }
         self.slots.borrow_mut().get(&self.base, at).cloned()
@@ -491,7 +493,7 @@ impl ReadState for Transaction<'_> {
     }
 
     fn page_below(&self, at: &SlotName, after: Option<&Path>) -> Result<SlotPage, StoreError> {
-        self.read_below(at, after, below::PAGE_BYTES.min(self.decoded_bytes_max))
+        self.read_below(at, after, PAGE_BYTES.min(self.decoded_bytes_max))
     }
 
     fn history(

@@ -3,6 +3,7 @@
 //! Invariant: within an operation, a slot's removals commute and precede its other writes, so they can move forward.
 
 use super::{Extent, FLOOR_BYTES, FRAMING_BYTES};
+use crate::intent::PARTS_MAX;
 use crate::rejection::Rejection;
 use crate::wire::EncodedWrites;
 use crate::{Level, Operation, SlotWrite};
@@ -56,6 +57,26 @@ impl Removals {
         Ok(())
     }
 
+    /// For an operation that also stores values: the same for the removals from `start` on, once `writes` is longer than a request
+    /// can make it.
+    pub(crate) fn take_excess(
+        &mut self,
+        writes: &mut Vec<SlotWrite>,
+        start: usize,
+        total: &Extent,
+    ) -> Result<(), Rejection> {
+        let start = start.max(PARTS_MAX).min(writes.len());
+        let bytes: usize = writes[start..].iter().map(removal_bytes).sum();
+        total.add(bytes)?;
+        if self.decoded_bytes_max.is_some() {
+            self.bytes += bytes;
+            for write in writes.drain(start..) {
+                self.encoded.push(&write);
+            }
+        }
+        Ok(())
+    }
+
     /// Puts them back, and counts them in the entry's extent.
     pub(crate) fn put_into(
         self,
@@ -74,5 +95,10 @@ fn removal_bytes(write: &SlotWrite) -> usize {
     } else {
         0
     };
-    FRAMING_BYTES + write.path().as_bytes().len() + floors * FLOOR_BYTES
+    let births = if let SlotWrite::Assign { births, .. } = write {
+        births.iter().count()
+    } else {
+        0
+    };
+    FRAMING_BYTES * (1 + births) + write.path().as_bytes().len() + floors * FLOOR_BYTES
 }

@@ -6,7 +6,7 @@ use super::Outlived;
 use crate::conflict::conflict_id;
 use crate::content::Class;
 use crate::provenance::Precedence;
-use crate::slot::Partner;
+use crate::slot::{HELD_DIVISOR, Partner};
 use crate::state::{LedgerRow, ReadState, SlotName, WriteState};
 use crate::view::{Answer, Lens};
 use crate::{Dot, Entry, Path, Quote, Slot, Value, Version, types};
@@ -121,10 +121,11 @@ impl Discarded {
             .max_by_key(Partner::rank);
         let (mut slots, mut bytes) = (vec![(Path::root(), top)], 0_usize);
         state.each_below(root, &mut |path, mut slot| {
+            let bytes_min = slot.held_bytes() / HELD_DIVISOR;
             select(&path, &mut slot);
             if slot.has_live_sibling() || slot.counter.is_live() {
                 let values = slot.siblings.iter().map(|one| one.content.value_bytes());
-                bytes += SLOT_BYTES + path.as_bytes().len() + values.sum::<usize>();
+                bytes += SLOT_BYTES + path.as_bytes().len() + values.sum::<usize>().max(bytes_min);
                 if bytes <= VALUE_BYTES_MAX {
                     slots.push((path, slot));
                 }

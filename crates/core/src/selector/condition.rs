@@ -10,7 +10,7 @@ use crate::content::Value;
 use crate::level::Level;
 use crate::path::Path;
 use crate::rejection::{Refusal, Rejection};
-use crate::slot::Slot;
+use crate::slot::{HELD_DIVISOR, Slot};
 use crate::state::ReadState;
 use crate::view::{self, Answer, Lens};
 use crate::writer::{Failure, Keyed};
@@ -78,7 +78,9 @@ impl WriteCondition {
                     .siblings
                     .iter()
                     .map(|version| version.content.value_bytes());
-                bytes += 32 + path.as_bytes().len() + values.sum::<usize>();
+                bytes += 32
+                    + path.as_bytes().len()
+                    + values.sum::<usize>().max(slot.held_bytes() / HELD_DIVISOR);
                 slots.push((path, slot));
             }
         })?;

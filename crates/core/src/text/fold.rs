@@ -157,7 +157,7 @@ impl Folded {
         let gone = || Rejection::PreconditionFailed("the text was compacted concurrently".into());
         let mut replaces: Vec<&Named> = self.replaces.iter().collect();
         replaces.sort_by_key(|named| (&named.path, named.replica, named.seq));
-        let (mut writes, mut inputs) = (Vec::new(), Vec::new());
+        let (mut writes, mut text) = (Vec::new(), Text::default());
         for same in replaces.chunk_by(|a, b| a.path == b.path) {
             let path = Path::from_encoded(same[0].path.clone()).ok_or_else(gone)?;
             let slot = keyed.slot(&path)?;
@@ -170,7 +170,7 @@ impl Folded {
             {
                 return Err(gone().into());
             }
-            inputs.push((path.clone(), slot));
+            text.add_outline(&[(path.clone(), slot)]);
             writes.push(SlotWrite::Drop { path });
         }
         let kind = if self.part.versions.is_empty() {
@@ -181,7 +181,6 @@ impl Folded {
         let mut part = self.part.clone();
         if keyed.entry.level >= Level::RETRIES {
             // An input may have been retracted since the node read it.
-            let text = Text::of(&inputs);
             part.typed = Some((&typed(&text.parts)).into());
             part.updates = Updates::union(text.parts.iter().flat_map(|one| &one.updates));
         }

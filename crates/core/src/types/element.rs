@@ -97,6 +97,11 @@ fn spelled(value: &Json, spell: &mut dyn FnMut(&Number) -> String) -> String {
 pub(super) fn list<'a>(slots: impl Iterator<Item = (&'a [u8], &'a Slot)>, level: Level) -> String {
     let live = slots.filter(|(_, slot)| slot.has_live_sibling());
     let texts = live.filter_map(|(path, _)| String::from_utf8(read_segment(path)?.0).ok());
+    format!("[{}]", distinct(texts, level).join(","))
+}
+
+/// Stored texts in the order of [`list`], with one spelling of each element.
+pub(super) fn distinct(texts: impl Iterator<Item = String>, level: Level) -> Vec<String> {
     let mut sorted: Vec<(ElementOrder, Option<String>, String)> = texts
         .map(|t| (ElementOrder::of(&t), respelled(&t, level), t))
         .collect();
@@ -106,12 +111,11 @@ pub(super) fn list<'a>(slots: impl Iterator<Item = (&'a [u8], &'a Slot)>, level:
             .then_with(|| (one, a.1.is_some()).cmp(&(other, b.1.is_some())))
     });
     sorted.dedup_by(|a, b| a.1.as_ref().unwrap_or(&a.2) == b.1.as_ref().unwrap_or(&b.2));
-    let texts: Vec<String> = sorted.into_iter().map(|(.., text)| text).collect();
-    format!("[{}]", texts.join(","))
+    sorted.into_iter().map(|(.., text)| text).collect()
 }
 
 /// The [`text`] of an element that level 1 stored under another one.
-fn respelled(stored: &str, level: Level) -> Option<String> {
+pub(super) fn respelled(stored: &str, level: Level) -> Option<String> {
     let is_float = |pair: &[u8]| pair[0].is_ascii_digit() && matches!(pair[1], b'.' | b'e');
     if level == Level::FIRST
         || stored.starts_with('"')

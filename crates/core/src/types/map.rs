@@ -118,7 +118,7 @@ impl FieldKind {
         }
     }
 
-    fn from_segment(segment: &[u8]) -> Option<FieldKind> {
+    pub(super) fn from_segment(segment: &[u8]) -> Option<FieldKind> {
         FieldKind::ALL
             .into_iter()
             .find(|kind| kind.segment() == segment)
@@ -133,7 +133,7 @@ impl FieldKind {
     }
 }
 
-fn place(field: &str, kind: FieldKind) -> Path {
+pub(super) fn place(field: &str, kind: FieldKind) -> Path {
     Path::root().child(field.as_bytes()).child(kind.segment())
 }
 
@@ -141,9 +141,16 @@ fn place(field: &str, kind: FieldKind) -> Path {
 fn change<S: ReadState>(keyed: &Keyed<'_, S>, ops: &MapOps) -> Writes<S> {
     let mut writes = Vec::new();
     let is_put = |field: &String| ops.put.iter().any(|(put, _)| put == field);
+    let (mut removals, total) = (
+        Removals::new(keyed.entry.level, keyed.state.bulk_deletes_min()),
+        Extent::default(),
+    );
     for field in &ops.remove {
+        let start = writes.len();
         remove(keyed, field, is_put(field), &mut writes)?;
+        removals.take_excess(&mut writes, start, &total)?;
     }
+    keyed.removals.set(removals);
     let stays = |field: &String| !ops.remove.contains(field);
     for (field, value) in &ops.put {
         expect(keyed, field, FieldKind::Register, stays(field))?;

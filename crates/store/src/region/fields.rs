@@ -8,11 +8,11 @@ use std::sync::Arc;
 
 use atoll_core::constraint::{self, Constraint, UniqueField};
 use atoll_core::expand::Failure;
-use atoll_core::field::{self, Held};
+use atoll_core::field;
 use atoll_core::intent::{Action, Intent};
 use atoll_core::intent::{Refusal, Rejection};
 use atoll_core::scalar::Scalar;
-use atoll_core::state::SlotName;
+use atoll_core::state::{SlotName, WriteState as _};
 use atoll_core::view::Lens;
 use atoll_core::{CollectionName, Key, Slot, Timestamp};
 use atoll_core::{Level, Path, expiry, types};
@@ -20,7 +20,7 @@ use atoll_core::{Level, Path, expiry, types};
 use super::{NewConflict, Resolution, Work};
 use crate::error::StoreError;
 use crate::records::index::Index;
-use crate::transaction::Review;
+use crate::transaction::{Parked, Review};
 
 /// A key that an entry writes, as one index saw it before.
 pub(super) struct Watched {
@@ -33,7 +33,7 @@ pub(super) struct Watched {
 }
 
 enum Before {
-    Holder(Vec<Held>),
+    Holder(Parked),
     /// The key as a reference has it, and its root.
     Target(Scalar, Box<Slot>),
 }
@@ -48,7 +48,7 @@ pub(super) enum Writer {
 
 impl Work<'_> {
     pub(super) fn watch<'k>(
-        &self,
+        &mut self,
         keys: impl Iterator<Item = (&'k CollectionName, &'k Key)>,
     ) -> Result<Vec<Watched>, StoreError> {
         let (indexes, mut watched) = (&self.catalog.indexes, Vec::new());
@@ -68,6 +68,7 @@ impl Work<'_> {
             .zip(0..)
             .filter(|((collection, _), _)| is_watched(collection))
             .collect();
+        let mut used_bytes = 0;
         for ((collection, key), operation) in keys {
             for (place, index) in indexes.iter().enumerate() {
                 let mut watch = |before| {
@@ -79,7 +80,8 @@ impl Work<'_> {
                     });
                 };
                 if index.collection == *collection && !index.is_mixed() {
-                    watch(Before::Holder(index.held(&self.tx, key)?));
+                    let held = index.held(&self.tx, key)?;
+                    watch(Before::Holder(self.tx.park(held, &mut used_bytes)?));
                 }
                 if refers(index, collection)
                     && let Some(value) = Scalar::new(key.as_str().into())
@@ -103,19 +105,21 @@ impl Work<'_> {
             return Ok(None);
         }
         let (catalog, mut changed) = (Arc::clone(&self.catalog), Vec::new());
+        let mut used_bytes = 0;
         for one in watched {
             let index = &catalog.indexes[one.index];
             match &one.before {
                 Before::Holder(before) => {
                     let after = index.held(&self.tx, &one.key)?;
-                    for value in self.tx.move_rows(index, &one.key, before, &after) {
-                        changed.extend(
-                            index
-                                .field
-                                .constraints()
-                                .map(|constraint| (one, constraint, value.clone())),
-                        );
+                    let before = self.tx.parked(before)?;
+                    for value in self.tx.move_rows(index, &one.key, &before, &after) {
+                        for constraint in index.field.constraints() {
+                            let parked =
+                                self.tx.park(vec![(value.clone(), time)], &mut used_bytes)?;
+                            changed.push((one, constraint, parked));
+                        }
                     }
+                    self.tx.release_memory()?;
                 }
                 Before::Target(value, root) => {
                     let after = self.tx.target(index, value)?;
@@ -123,21 +127,27 @@ impl Work<'_> {
                         .or(constraint::missing_since(&after))
                         .is_some()
                     {
-                        changed.push((one, Constraint::Reference, value.clone()));
+                        let parked = self.tx.park(vec![(value.clone(), time)], &mut used_bytes)?;
+                        changed.push((one, Constraint::Reference, parked));
                     }
                 }
             }
         }
         let mut reviews = Vec::new();
-        for (one, constraint, value) in changed {
-            let index = &catalog.indexes[one.index];
-            let review = self.tx.review(index, constraint, &value)?;
+        for (one, constraint, parked) in changed {
+            let (index, held) = (&catalog.indexes[one.index], self.tx.parked(&parked)?);
+            let value: &Scalar = &held[0].0;
+            let mut review = self.tx.review(index, constraint, value)?;
             if let Writer::Client(now_ms) = writer
-                && let Some(rejection) = self.refusal(one, constraint, &value, &review, now_ms)?
+                && let Some(rejection) = self.refusal(one, constraint, value, &review, now_ms)?
             {
                 return Ok(Some(rejection));
             }
-            reviews.push((index, constraint, review));
+            if review.was.is_some() != review.is.is_some() {
+                review.holders = Vec::new();
+                reviews.push((index, constraint, review));
+            }
+            self.tx.release_memory()?;
         }
         for (index, constraint, review) in reviews {
             self.count(index, constraint, &review, time);
@@ -241,7 +251,11 @@ impl Work<'_> {
             .and_then(|name| self.catalog.lens(name));
         let is_target = |root: &Slot| target.is_some_and(|lens| constraint::is_target(&lens, root));
         let is_worse = match &one.before {
-            Before::Holder(before) => before.iter().all(|(held, _)| held != value),
+            Before::Holder(before) => self
+                .tx
+                .parked(before)?
+                .iter()
+                .all(|(held, _)| held != value),
             Before::Target(_, root) => is_target(root),
         };
         if !is_worse
@@ -287,7 +301,14 @@ impl Work<'_> {
         now_ms: u64,
     ) -> Result<Option<String>, StoreError> {
         let index = &self.catalog.indexes[one.index];
-        let is_new = matches!(&one.before, Before::Holder(before) if before.iter().all(|(held, _)| held != value));
+        let is_new = match &one.before {
+            Before::Holder(before) => self
+                .tx
+                .parked(before)?
+                .iter()
+                .all(|(held, _)| held != value),
+            Before::Target(..) => false,
+        };
         let has_expired = is_new
             && self.catalog.level >= Level::EXPIRY_EVERYWHERE
             && (self.tx.target(index, value)?.expires()).is_some_and(|ends| ends.at <= now_ms);

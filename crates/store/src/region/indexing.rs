@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use atoll_core::CollectionName;
+use atoll_core::state::WriteState as _;
 
 use super::{Outcome, Work};
 use crate::engine::Family;
@@ -108,6 +109,7 @@ impl Work<'_> {
             let at = slot_key::decode(slot)?;
             building.keys += u64::from(at.path.is_root());
             self.build_index(index, &at)?;
+            self.tx.release_memory()?;
         }
         Ok(part.next.map(|next| Building { next, ..building }))
     }

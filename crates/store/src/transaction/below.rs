@@ -14,7 +14,7 @@ use crate::records::index::end_of;
 use crate::records::{slot, slot_key};
 
 /// Of the decoded slots of a page. The last one may go beyond.
-pub(super) const PAGE_BYTES: usize = 1 << 20;
+pub(crate) const PAGE_BYTES: usize = 1 << 20;
 
 impl Transaction<'_> {
     /// The page ends at the same slot on all nodes only if no slot has changed since the last spill.

@@ -23,6 +23,8 @@ use crate::records::{inline_history, ledger_row, slot_key, superseded};
 
 /// Versions of one class and origin looked at for each time that the slot was written.
 const LOOK_AT: usize = 4;
+/// Cleared versions that are read at once.
+const CLEARED_A_SCAN: usize = 256;
 /// Spilled writes that are read at once.
 const WRITES_A_SCAN: usize = 1024;
 
@@ -233,6 +235,7 @@ impl Transaction<'_> {
         kept.resolved = Some(time);
         let detected = ledger_row::detected(&kept.row);
         self.change_row(id, detected, Some(kept));
+        self.spill_if_large()?;
         Ok(true)
     }
 
@@ -251,13 +254,21 @@ impl Transaction<'_> {
             for (path, slot) in page {
                 let below = SlotName { path, ..at.clone() };
                 let key = slot_key::encode(&below);
-                for end in &slot.history {
-                    let mut cleared = Vec::new();
+                let mut ends = VecDeque::from(slot.history);
+                while let Some(end) = ends.pop_front() {
+                    let mut cleared = Vec::<Superseded>::new();
                     let seen = (end.first, context.get(end.last.replica));
-                    tx.history_of(&key, &slot.inline_history, *end, seen, false, &mut |v| {
+                    tx.history_of(&key, &slot.inline_history, end, seen, false, &mut |v| {
                         cleared.push(v);
-                        true
+                        cleared.len() < CLEARED_A_SCAN
                     })?;
+                    if let Some(last) = cleared.get(CLEARED_A_SCAN - 1) {
+                        ends.push_front(HistoryEnd {
+                            first: last.dot.seq + 1,
+                            ..end
+                        });
+                    }
+                    tx.spill_if_large()?;
                     for mut past in cleared {
                         tx.note_resolution(&below, &past, stable)?;
                         if !stable.covers(past.by) {

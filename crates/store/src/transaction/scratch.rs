@@ -5,6 +5,8 @@
 use std::collections::BTreeSet;
 use std::ops::Bound;
 
+use bytes::Bytes;
+
 use super::overlay::Overlay;
 use crate::engine::{Batch, Direction, EngineError, Family, KeyRange, Stage, flow};
 
@@ -66,16 +68,36 @@ impl Scratch {
         if set.bytes <= overlay.memory_bytes / MEMORY_DIVISOR {
             return Ok(());
         }
-        let stage = match self.stage.take() {
-            Some(stage) => stage,
-            None => overlay.engine.ok_or(EngineError::OverBudget)?.stage()?,
-        };
         self.sets += 1;
         let (number, mut batch) = (*set.number.get_or_insert(self.sets), Batch::new());
         for item in std::mem::take(&mut set.items) {
             batch.put(Family::Meta, &numbered(number, &item), b"");
         }
         set.bytes = 0;
+        self.write(batch, overlay)
+    }
+
+    /// Stores one record, and returns its number.
+    pub(super) fn put(&mut self, record: &[u8], overlay: &Overlay<'_>) -> Result<u64, EngineError> {
+        self.sets += 1;
+        let mut batch = Batch::new();
+        batch.put(Family::Meta, &numbered(self.sets, b""), record);
+        self.write(batch, overlay)?;
+        Ok(self.sets)
+    }
+
+    pub(super) fn get(&self, number: u64) -> Result<Option<Bytes>, EngineError> {
+        let Some(stage) = &self.stage else {
+            return Ok(None);
+        };
+        Ok(stage.get(Family::Meta, &numbered(number, b""))?.flatten())
+    }
+
+    fn write(&mut self, batch: Batch, overlay: &Overlay<'_>) -> Result<(), EngineError> {
+        let stage = match self.stage.take() {
+            Some(stage) => stage,
+            None => overlay.engine.ok_or(EngineError::OverBudget)?.stage()?,
+        };
         self.stage.insert(stage).write(batch)
     }
 

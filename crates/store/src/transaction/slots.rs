@@ -106,8 +106,17 @@ impl Slots {
     /// Like [`Slots::get`], without keeping a slot that was not at hand.
     pub(super) fn peek(&mut self, base: &dyn Read, at: &SlotName) -> Result<Slot, StoreError> {
         let key = slot_key::encode(at);
-        if self.places.contains_key(&key[..]) {
-            return self.get(base, at).cloned();
+        // A root keeps its place, since writing it must remove the record of its former expiry.
+        if at.path.is_root() || self.places.contains_key(&key[..]) {
+            let place = self.place(at);
+            let was_loaded = self.all[place].slot.is_some();
+            let slot: Slot = self.load(place, base, at)?.clone();
+            let bytes = decoded_bytes(&slot);
+            if !was_loaded && bytes > 2 * ITEM_BYTES {
+                self.all[place].slot = None;
+                self.bytes = self.bytes.saturating_sub(bytes);
+            }
+            return Ok(slot);
         }
         let slot = stored(base, at, &key, self.has_notes)?
             .map(slot::decode_or_mark)

@@ -168,3 +168,57 @@ impl<'a> Transaction<'a> {
         Ok(self.decoded_ledger_growth())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use atoll_core::provenance::Provenance;
+    use atoll_core::slot::ConflictMark;
+    use atoll_core::state::{ReadState as _, SlotName, WriteState as _};
+    use atoll_core::{Content, Dot, Key, ReplicaId, Slot, Timestamp, Value, Version};
+
+    use super::*;
+    use crate::engine::MemoryEngine;
+    use crate::records::expiry;
+
+    #[test]
+    fn reading_many_large_roots_keeps_only_their_expiries() {
+        let (engine, mut slot) = (MemoryEngine::default(), Slot::default());
+        slot.insert(Version {
+            dot: Dot::new(ReplicaId(1), 1),
+            time: Timestamp(1),
+            content: Content::Value(Value::json("1".repeat(20_000))),
+            creates: true,
+            provenance: Provenance {
+                level: atoll_core::Level::NEWEST,
+                expires: Some(9),
+                ..Provenance::default()
+            },
+            conflict: ConflictMark::default(),
+        });
+        let collection: CollectionName = "c".parse().unwrap();
+        let roots = Vec::from_iter(
+            (0..50_u32)
+                .map(|n| SlotName::root(&collection, &n.to_string().parse::<Key>().unwrap())),
+        );
+        let mut tx = Transaction::new(&engine, 0);
+        tx.decoded_bytes_max = 64 << 10;
+        for root in &roots {
+            tx.put_slot(root, slot.clone());
+        }
+        tx.spill().unwrap();
+        assert_eq!(tx.first_records(expiry::PREFIX, 100).unwrap().len(), 50);
+
+        for root in &roots {
+            assert_eq!(
+                tx.slot(root).unwrap().siblings[0].content,
+                slot.siblings[0].content
+            );
+        }
+        assert!(tx.slots.borrow().bytes() < 2 * tx.decoded_bytes_max);
+        for root in &roots {
+            tx.put_slot(root, Slot::default());
+        }
+        tx.spill().unwrap();
+        assert!(tx.first_records(expiry::PREFIX, 100).unwrap().is_empty());
+    }
+}

@@ -11,6 +11,7 @@ use super::lineage::{self, Parent, births_of, members};
 use crate::collection::{Policy, UpdateDelete};
 use crate::content::{Content, Value};
 use crate::entry::SlotWrite;
+use crate::extent::{Extent, Removals};
 use crate::level::Level;
 use crate::path::{Path, read_segment};
 use crate::provenance::{Births, Keeps};
@@ -20,19 +21,25 @@ use crate::types::parse::{Fields, json_content};
 use crate::view;
 use crate::writer::{Failure, Keyed, Writes};
 
-/// A shorter value takes less memory than its slot.
-const LONG_VALUE_BYTES: usize = 128;
+/// The bytes of slots that a PUT keeps in memory, for each element of the bulk threshold. No result depends on them.
+const KEPT_BYTES_PER_ELEMENT: usize = 8 << 10;
+/// About the memory of a decoded slot, beside its path and values.
+const SLOT_BYTES: usize = 512;
+
+type Slots = Vec<(Path, Slot)>;
 
 /// Makes the document equal to `fields`.
 pub(super) fn put<S: ReadState>(keyed: &Keyed<'_, S>, fields: &Fields) -> Writes<S> {
     let is_new = keyed.slot(&Path::root())?.siblings.is_empty();
     let stored = if is_new {
-        Vec::new()
+        Some(Vec::new())
     } else {
-        stored_for(keyed, fields)?
+        load_if_small(keyed)?
     };
-    let mut edit = Edit::new(keyed, Some(&stored));
+    let mut edit = Edit::new(keyed, stored.as_deref());
+    (edit.is_put, edit.stores_null) = (true, true);
     edit.object(&edit.field(Path::root(), None)?, fields)?;
+    keyed.removals.set(edit.removals);
     Ok(edit.writes)
 }
 
@@ -60,11 +67,14 @@ pub(super) fn delete<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
 
 struct Edit<'a, S> {
     keyed: &'a Keyed<'a, S>,
-    /// For a PUT: the result of [`stored_for`], in path order.
+    is_put: bool,
+    /// All slots in path order, if a PUT has loaded them.
     whole: Option<&'a [(Path, Slot)]>,
     /// Otherwise `null` removes a field.
     stores_null: bool,
     writes: Vec<SlotWrite>,
+    removals: Removals,
+    removed: Extent,
 }
 
 /// A slot, and the object that it is written in.
@@ -84,14 +94,13 @@ impl<'a, S: ReadState> Edit<'a, S> {
     fn new(keyed: &'a Keyed<'a, S>, whole: Option<&'a [(Path, Slot)]>) -> Self {
         Edit {
             keyed,
+            is_put: false,
             whole,
-            stores_null: whole.is_some(),
+            stores_null: false,
             writes: Vec::new(),
+            removals: Removals::new(keyed.entry.level, keyed.state.bulk_deletes_min()),
+            removed: Extent::default(),
         }
-    }
-
-    fn is_put(&self) -> bool {
-        self.whole.is_some()
     }
 
     fn field<'f>(
@@ -132,7 +141,7 @@ impl<'a, S: ReadState> Edit<'a, S> {
             has_rivals: self.keyed.entry.level < Level::LIFETIMES,
         };
         self.fill(&field.path, &parent, wanted)?;
-        let is_unchanged = self.is_put()
+        let is_unchanged = self.is_put
             && self.writes.len() == marked
             && is_shown
             && !self.settles(field)
@@ -151,8 +160,8 @@ impl<'a, S: ReadState> Edit<'a, S> {
         parent: &Parent,
         wanted: &Fields,
     ) -> Result<(), Failure<S::Error>> {
-        for left_out in left_out(self.whole.unwrap_or_default(), path, wanted) {
-            self.remove(&self.field(left_out.clone(), Some(parent))?)?;
+        if self.is_put {
+            self.remove_left_out(path, parent, wanted)?;
         }
         for (name, value) in wanted {
             let field = self.field(path.child(name.as_bytes()), Some(parent))?;
@@ -161,13 +170,58 @@ impl<'a, S: ReadState> Edit<'a, S> {
                 Json::Null if !self.stores_null => self.remove(&field)?,
                 leaf => {
                     let value = Value::json(leaf.to_string());
-                    if !self.is_put() || self.settles(&field) || !self.saw(&field, &value)? {
+                    if !self.is_put || self.settles(&field) || !self.saw(&field, &value)? {
                         self.assign(&field, Content::Value(value), births_of(field.versions()));
                     }
                 }
             }
         }
         Ok(())
+    }
+
+    /// Removes the stored fields of the object at `path` that `wanted` does not have.
+    fn remove_left_out(
+        &mut self,
+        path: &Path,
+        parent: &Parent,
+        wanted: &Fields,
+    ) -> Result<(), Failure<S::Error>> {
+        let (keyed, whole, first) = (self.keyed, self.whole, self.writes.len());
+        let guarded = keyed.lens.spec.guarded_field();
+        let mut remove_among = |slots: &[(Path, Slot)]| -> Result<(), Failure<S::Error>> {
+            for (field, slot) in left_out(slots, path, wanted) {
+                let start = self.writes.len();
+                self.remove(&Field {
+                    path: field.clone(),
+                    slot: Cow::Borrowed(slot),
+                    parent: Some(parent),
+                })?;
+                // Later steps look in `writes` for a change of this object, and for a write that hides the guarded field.
+                if start > first
+                    && guarded.is_none_or(|it| !it.as_bytes().starts_with(field.as_bytes()))
+                {
+                    self.removals
+                        .take_excess(&mut self.writes, start, &self.removed)?;
+                }
+            }
+            Ok(())
+        };
+        if let Some(slots) = whole {
+            return remove_among(slots);
+        }
+        // `load_if_small` has already counted these slots as work.
+        let (at, mut after) = (keyed.name(path), None::<Path>);
+        loop {
+            let page = keyed
+                .state
+                .page_below(&at, after.as_ref())
+                .map_err(Failure::State)?;
+            remove_among(page.slots.as_slice())?;
+            if page.next.is_none() {
+                return Ok(());
+            }
+            after = page.next;
+        }
     }
 
     /// Makes a new object.
@@ -290,46 +344,25 @@ impl<'a, S: ReadState> Edit<'a, S> {
     }
 
     fn sees_below(&self, field: &Field<'_>) -> Result<bool, Failure<S::Error>> {
-        let mut found = false;
-        self.keyed.each_below(&field.path, &mut |_, slot| {
-            found |= self.keyed.sees_live(&slot);
-        })?;
-        Ok(found)
+        self.keyed
+            .any_below(&field.path, |slot| self.keyed.sees_live(slot))
     }
 }
 
-/// All slots of the key. Those that a PUT does not name can only be removed, so their values, which may not fit into memory, are emptied.
-fn stored_for<S: ReadState>(
-    keyed: &Keyed<'_, S>,
-    wanted: &Fields,
-) -> Result<Vec<(Path, Slot)>, Failure<S::Error>> {
-    let mut slots = vec![(Path::root(), keyed.slot(&Path::root())?)];
-    keyed.each_below(&Path::root(), &mut |path, mut slot| {
-        let is_long = |version: &Version| version.content.value_bytes() > LONG_VALUE_BYTES;
-        if slot.siblings.iter().any(is_long) && !names(wanted, path.as_bytes()) {
-            // Any slice of the record would keep all of it in memory.
-            slot.inline_history = Default::default();
-            for version in &mut slot.siblings {
-                version.provenance.keeps = Keeps::Nothing;
-                if let Content::Value(value) = &mut version.content {
-                    *value = Value::json("");
-                }
-            }
+/// Reads all slots of the key, and returns them unless they take too much memory.
+fn load_if_small<S: ReadState>(keyed: &Keyed<'_, S>) -> Result<Option<Slots>, Failure<S::Error>> {
+    let bytes_max = keyed
+        .state
+        .bulk_deletes_min()
+        .saturating_mul(KEPT_BYTES_PER_ELEMENT);
+    let (mut slots, mut bytes) = (vec![(Path::root(), keyed.slot(&Path::root())?)], 0_usize);
+    keyed.each_below(&Path::root(), &mut |path, slot| {
+        bytes += SLOT_BYTES + path.as_bytes().len() + slot.held_bytes();
+        if bytes <= bytes_max {
+            slots.push((path, slot));
         }
-        slots.push((path, slot));
     })?;
-    Ok(slots)
-}
-
-/// Whether `wanted` has a field at an encoded path.
-fn names(wanted: &Fields, path: &[u8]) -> bool {
-    let Some((name, deeper)) = read_segment(path) else {
-        return true;
-    };
-    match wanted.get(&*String::from_utf8_lossy(&name)) {
-        Some(Json::Object(inner)) if !deeper.is_empty() => names(inner, deeper),
-        found => found.is_some() && deeper.is_empty(),
-    }
+    Ok((bytes <= bytes_max).then_some(slots))
 }
 
 /// The stored fields of the object at `path` that `wanted` does not have.
@@ -337,27 +370,13 @@ fn left_out<'a>(
     slots: &'a [(Path, Slot)],
     path: &'a Path,
     wanted: &'a Fields,
-) -> impl Iterator<Item = &'a Path> {
+) -> impl Iterator<Item = &'a (Path, Slot)> {
     let after = slots[slots.partition_point(|(other, _)| other <= path)..].iter();
     let below = after
-        .map_while(|(other, _)| Some((other, other.as_bytes().strip_prefix(path.as_bytes())?)));
+        .map_while(|stored| Some((stored, stored.0.as_bytes().strip_prefix(path.as_bytes())?)));
     below.filter_map(|(field, rest)| {
         let (name, deeper) = read_segment(rest)?;
         (deeper.is_empty() && !wanted.contains_key(&*String::from_utf8_lossy(&name)))
             .then_some(field)
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_put_names_exactly_its_own_fields() {
-        let wanted: Fields = serde_json::from_str(r#"{"a":{"b":null},"c":[1]}"#).unwrap();
-        let is_named =
-            |pointer: &str| names(&wanted, Path::from_pointer(pointer).unwrap().as_bytes());
-        assert_eq!(["/a", "/a/b", "/c"].map(is_named), [true; 3]);
-        assert_eq!(["/b", "/a/c", "/a/b/c", "/c/0"].map(is_named), [false; 4]);
-    }
 }

@@ -6,8 +6,9 @@ use serde_json::Value as Json;
 
 use crate::content::Content;
 use crate::entry::SlotWrite;
+use crate::extent::Extent;
 use crate::path::Path;
-use crate::slot::Slot;
+use crate::rejection::Rejection;
 use crate::state::ReadState;
 use crate::types::parse::{Fields, json_content};
 use crate::view;
@@ -15,28 +16,29 @@ use crate::writer::{Failure, Keyed, Writes};
 
 /// Sets the whole document. A field that was there and is not any more gets a tombstone.
 pub(super) fn put<S: ReadState>(keyed: &Keyed<'_, S>, fields: &Fields) -> Writes<S> {
-    let existing = keyed.all()?;
     let mut wanted: Vec<(Path, Content)> = vec![(Path::root(), Content::Object)];
     flatten(&Path::root(), fields, &mut wanted);
     wanted.sort_by(|a, b| a.0.cmp(&b.0));
 
     let mut writes = Vec::with_capacity(wanted.len());
     // What lies below a path follows it.
-    let mut gone: Option<&Path> = None;
-    for (path, slot) in &existing {
-        let stays = wanted.binary_search_by(|w| w.0.cmp(path)).is_ok();
-        let below_gone = gone.is_some_and(|g| path.as_bytes().starts_with(g.as_bytes()));
-        if !stays && !below_gone && keyed.sees_live(slot) {
-            writes.push(keyed.replace(path.clone(), slot, Content::Tombstone));
+    let mut gone: Option<Path> = None;
+    let (total, mut fits) = (Extent::default(), Ok::<(), Rejection>(()));
+    keyed.each_below(&Path::root(), &mut |path, slot| {
+        let stays = wanted.binary_search_by(|w| w.0.cmp(&path)).is_ok();
+        let below_gone = gone
+            .as_ref()
+            .is_some_and(|g| path.as_bytes().starts_with(g.as_bytes()));
+        if fits.is_ok() && !stays && !below_gone && keyed.sees_live(&slot) {
+            fits = total.add_path(&path);
+            writes.push(keyed.replace(path.clone(), &slot, Content::Tombstone));
             gone = Some(path);
         }
-    }
+    })?;
+    fits?;
     for (path, content) in wanted {
-        let empty = Slot::default();
-        let slot = existing
-            .binary_search_by(|e| e.0.cmp(&path))
-            .map_or(&empty, |at| &existing[at].1);
-        writes.push(keyed.assign(path, slot, content));
+        let slot = keyed.slot(&path)?;
+        writes.push(keyed.assign(path, &slot, content));
     }
     Ok(writes)
 }
@@ -50,15 +52,11 @@ pub(super) fn patch<S: ReadState>(keyed: &Keyed<'_, S>, fields: &Fields) -> Writ
 
 /// Deletes the document: a tombstone at its root, and every field that was seen goes.
 pub(super) fn delete<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
-    let slots = keyed.all()?;
-    if !slots.iter().any(|(_, slot)| keyed.sees_live(slot)) {
+    let root = keyed.slot(&Path::root())?;
+    if !keyed.any_below(&Path::root(), |slot| keyed.sees_live(slot))? && !keyed.sees_live(&root) {
         return Ok(vec![]);
     }
-    Ok(vec![keyed.replace(
-        Path::root(),
-        &slots[0].1,
-        Content::Tombstone,
-    )])
+    Ok(vec![keyed.replace(Path::root(), &root, Content::Tombstone)])
 }
 
 fn patch_object<S: ReadState>(
@@ -85,13 +83,9 @@ fn patch_object<S: ReadState>(
             Json::Object(inner) => patch_object(keyed, &field, inner, writes)?,
             Json::Null => {
                 let slot = keyed.slot(&field)?;
-                let sees_below = || -> Result<bool, Failure<S::Error>> {
-                    Ok(keyed
-                        .below(&field)?
-                        .iter()
-                        .any(|(_, slot)| keyed.sees_live(slot)))
-                };
-                if keyed.sees_live(&slot) || sees_below()? {
+                if keyed.sees_live(&slot)
+                    || keyed.any_below(&field, |below| keyed.sees_live(below))?
+                {
                     writes.push(keyed.replace(field, &slot, Content::Tombstone));
                 }
             }
@@ -99,7 +93,7 @@ fn patch_object<S: ReadState>(
                 let slot = keyed.slot(&field)?;
                 let holds_object = slot.siblings.iter().any(|v| v.content == Content::Object);
                 let content = json_content(leaf);
-                writes.push(if holds_object || !keyed.below(&field)?.is_empty() {
+                writes.push(if holds_object || keyed.any_below(&field, |_| true)? {
                     keyed.replace(field, &slot, content)
                 } else {
                     keyed.assign(field, &slot, content)

@@ -46,7 +46,9 @@ pub(super) struct Effort {
 
 /// In about the bytes that they hold, or that take as long.
 impl Effort {
-    const MAX: usize = 256 << 20;
+    pub(super) const MAX: usize = 256 << 20;
+    /// From here on, apply reads a string again instead of keeping it.
+    const KEPT: usize = 8 << 20;
     const ROW: usize = 32;
     const READ: usize = 128;
     const WRITE: usize = 512;
@@ -91,8 +93,12 @@ impl Effort {
         if self.spent.get() <= Effort::MAX {
             return Ok(());
         }
+        Err(Effort::exceeded())
+    }
+
+    pub(super) fn exceeded() -> Fault {
         let problem = "one command, transaction or script can read at most about a million elements or 128 MiB; read in parts, with ranges or SCAN";
-        Err(Rejection::TooLarge(problem.into()).into())
+        Rejection::TooLarge(problem.into()).into()
     }
 }
 
@@ -288,8 +294,14 @@ impl<'a> Draft<'a> {
         let key = match self.keys.entry(root) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(place) => {
-                let key = read(self.space, place.key().clone(), &self.effort, self.now_ms)?;
+                let mut key = read(self.space, place.key().clone(), &self.effort, self.now_ms)?;
                 self.effort.spend(Effort::KEY + key.held_bytes())?;
+                if self.effort.spent.get() > Effort::KEPT
+                    && key.held_bytes() > Effort::KEY
+                    && !self.space.keeps_values()
+                {
+                    key.release_values();
+                }
                 place.insert(Box::new(key))
             }
         };

@@ -132,7 +132,7 @@ pub(super) fn from_head(head: u64) -> Bytes {
     Bytes::copy_from_slice(&head.to_be_bytes())
 }
 
-fn spread(name: &[u8]) -> u64 {
+pub(super) fn spread(name: &[u8]) -> u64 {
     hash(name) % SPREAD_END
 }
 

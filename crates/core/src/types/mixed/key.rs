@@ -132,6 +132,10 @@ impl<'a> KeyDraft<'a> {
         self.stored.held_bytes()
     }
 
+    pub(super) fn release_values(&mut self) {
+        self.stored.release_values();
+    }
+
     pub(super) fn length(&self) -> usize {
         self.lengths[self.kind as usize]
     }

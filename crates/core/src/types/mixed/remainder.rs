@@ -2,10 +2,11 @@
 //!
 //! The stored index includes that part until a write or garbage collection removes it. Meanwhile, readers index the key in memory.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
+use super::draft::Effort;
 use super::index::{Indexed, Part, Summary};
 use super::{Keyspace, Kind, Outcome, Span};
 use crate::lifetime::Outlived;
@@ -13,7 +14,9 @@ use crate::state::SlotName;
 
 pub(super) struct Remainder {
     pub(super) outlived: Outlived,
-    rows: BTreeMap<Kind, BTreeSet<Bytes>>,
+    /// Sorted. Incomplete if `bytes` exceeds [`Effort::MAX`], which rejects the draft.
+    rows: BTreeMap<Kind, Vec<Box<[u8]>>>,
+    bytes: usize,
     digest: u64,
 }
 
@@ -23,17 +26,28 @@ impl Remainder {
         root: &SlotName,
         outlived: Outlived,
     ) -> Outcome<Remainder> {
-        let (mut rows, mut digest) = (BTreeMap::<Kind, BTreeSet<Bytes>>::new(), 0_u64);
+        let (mut rows, mut digest) = (BTreeMap::<Kind, Vec<Box<[u8]>>>::new(), 0_u64);
+        let mut bytes = 0_usize;
         space.each_below(root, &mut |path, mut slot| {
             outlived.hide(&path, &mut slot);
             if let Some((kind, indexed)) = Kind::of(&path).zip(Indexed::of(&path, &slot)) {
                 digest ^= indexed.digest;
-                rows.entry(kind).or_default().insert(indexed.row);
+                bytes += size_of::<Bytes>() + indexed.row.len();
+                if bytes <= Effort::MAX {
+                    rows.entry(kind)
+                        .or_default()
+                        .push(Box::from(&indexed.row[..]));
+                }
             }
         })?;
+        for of_kind in rows.values_mut() {
+            of_kind.sort_unstable();
+            of_kind.dedup();
+        }
         Ok(Remainder {
             outlived,
             rows,
+            bytes,
             digest,
         })
     }
@@ -44,8 +58,14 @@ impl Remainder {
             parts.resize(*kind as usize, Part::default());
             parts.push(Part {
                 length: rows.len() as u64,
-                first: rows.first().cloned().unwrap_or_default(),
-                last: rows.last().cloned().unwrap_or_default(),
+                first: rows
+                    .first()
+                    .map(|row| Bytes::copy_from_slice(&row[..]))
+                    .unwrap_or_default(),
+                last: rows
+                    .last()
+                    .map(|row| Bytes::copy_from_slice(&row[..]))
+                    .unwrap_or_default(),
             });
         }
         Summary {
@@ -55,17 +75,20 @@ impl Remainder {
     }
 
     pub(super) fn rows(&self, kind: Kind, span: &Span) -> Vec<Bytes> {
-        self.rows
-            .get(&kind)
-            .map(|rows| span.among(rows))
-            .unwrap_or_default()
+        let Some(rows) = self.rows.get(&kind) else {
+            return Vec::new();
+        };
+        let rows = &rows[rows.partition_point(|row| row[..] < span.from[..])..];
+        let rows = &rows[..rows.partition_point(|row| row[..] < span.to[..])];
+        let rows = rows.iter().map(|row| Bytes::copy_from_slice(&row[..]));
+        if span.is_backward {
+            rows.rev().take(span.count).collect()
+        } else {
+            rows.take(span.count).collect()
+        }
     }
 
     pub(super) fn held_bytes(&self) -> usize {
-        self.rows
-            .values()
-            .flatten()
-            .map(|row| size_of::<Bytes>() + row.len())
-            .sum()
+        self.bytes
     }
 }

@@ -26,9 +26,9 @@ pub trait Keyspace {
     fn slot(&self, at: &SlotName) -> Outcome<Slot>;
     /// The key's [`plain_string`], if it has not expired and there is a cache for it.
     fn cached_string(&self, root: &SlotName, now_ms: u64) -> Outcome<Option<Bytes>>;
-    /// The slots below a key's root.
-    fn below(&self, root: &SlotName) -> Outcome<Vec<(Path, Slot)>>;
-    /// Visits the same slots without holding them all.
+    /// Whether a draft may keep all values that it has read, because reading them has reserved memory. No result depends on this.
+    fn keeps_values(&self) -> bool;
+    /// Visits the slots below a key's root or another slot, without holding them all.
     fn each_below(&self, root: &SlotName, visit: &mut dyn FnMut(Path, Slot)) -> Outcome<usize>;
     /// One page of those that follow a path.
     fn page_below(&self, root: &SlotName, after: &Path) -> Outcome<SlotPage>;
@@ -114,8 +114,10 @@ pub(super) trait Stored {
     fn restarts_expiry(&self) -> bool {
         false
     }
-    /// Of the values that it keeps in memory.
+    /// Of the values that opening it has read. Call before [`Stored::release_values`].
     fn held_bytes(&self) -> usize;
+    /// Frees its string, which is read again on demand.
+    fn release_values(&mut self);
     /// It may leave out what a string hides.
     fn parts(&self) -> &[index::Part];
     /// Changes with every write that a reader could notice.
@@ -161,7 +163,9 @@ pub(super) struct MixedKey<'a> {
     space: &'a dyn Keyspace,
     root: SlotName,
     marks: Slot,
+    /// Without its values once it `is_released`.
     string: Slot,
+    is_released: bool,
     /// Not read while there is a string.
     summary: Option<Summary>,
     /// Replaces the index while a part of the key is outlived.
@@ -180,6 +184,7 @@ impl<'a> MixedKey<'a> {
             root,
             marks: Slot::default(),
             string,
+            is_released: false,
             summary: None,
             remainder: None,
         };
@@ -341,6 +346,9 @@ impl<'a> MixedKey<'a> {
         writes: &mut Vec<SlotWrite>,
     ) -> Outcome<()> {
         match kind {
+            Kind::String if self.is_released => {
+                edit.write(kind, path, &self.slot(path.clone())?, writes);
+            }
             Kind::String => edit.write(kind, path, &self.string, writes),
             _ if self.lacks(kind) => edit.write(kind, path, &Slot::default(), writes),
             _ => edit.write(kind, path, &self.slot(path.clone())?, writes),
@@ -363,6 +371,11 @@ impl Stored for MixedKey<'_> {
             .sum()
     }
 
+    fn release_values(&mut self) {
+        self.string.forget_values();
+        self.is_released = true;
+    }
+
     fn parts(&self) -> &[index::Part] {
         self.summary
             .as_ref()
@@ -376,9 +389,20 @@ impl Stored for MixedKey<'_> {
 
     fn element(&self, kind: Kind, id: &Bytes) -> Outcome<Option<Element>> {
         Ok(match kind {
+            Kind::String if self.is_released => Element::of(kind, id, &self.slot(kind.path(b""))?),
             Kind::String => Element::of(kind, id, &self.string),
             _ if self.lacks(kind) => None,
-            _ => Element::of(kind, id, &self.slot(kind.path(id))?),
+            _ => {
+                let slot = self.slot(kind.path(id))?;
+                // Slices would keep the losing siblings in memory, which the draft does not count.
+                Element::of(kind, id, &slot).map(|found| match slot.siblings.len() {
+                    0 | 1 => found,
+                    _ => Element {
+                        name: Bytes::copy_from_slice(&found.name),
+                        value: Bytes::copy_from_slice(&found.value),
+                    },
+                })
+            }
         })
     }
 

@@ -1,23 +1,29 @@
-//! A Register, Counter, Set or Map as Redis' commands see it. It is read whole, and written by its own operations.
+//! A Register, Counter, Set or Map as Redis' commands see it. It is read in one pass, and written by its own operations.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod directory;
+mod members;
+mod source;
+
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use serde_json::{Value as Json, json};
+use serde_json::json;
 
+use self::members::Members;
+use self::source::Source;
 use super::element::{self, Edit, Element, Kind};
 use super::stored::{Edits, Keyspace, Span, Stored};
 use super::{Outcome, index, names, numbers};
-use crate::expiry::{self, Expiry};
+use crate::expiry::Expiry;
 use crate::intent::{Action, Intent, Rejection};
 use crate::state::SlotName;
-use crate::types::{self, FieldKind};
-use crate::view::{self, Answer, Lens};
-use crate::{CollectionSpec, DataType, Level, Path, Policy, UpdateDelete, Value};
+use crate::types::FieldKind;
+use crate::view::{self, Lens};
+use crate::{CollectionSpec, DataType, Level, Path, Value};
 
-pub(super) struct TypedKey {
-    root: SlotName,
+pub(super) struct TypedKey<'a> {
+    source: Source<'a>,
     data_type: DataType,
     kind: Kind,
     expires: Option<u64>,
@@ -26,116 +32,77 @@ pub(super) struct TypedKey {
     level: Level,
     tag: u64,
     parts: Vec<index::Part>,
-    /// By id.
-    elements: BTreeMap<Bytes, Element>,
-    rows: BTreeSet<Bytes>,
-    /// A Set's elements by what they show: `1` and `"1"` are one member.
-    spellings: BTreeMap<Bytes, Vec<Json>>,
-    fields: BTreeMap<String, FieldKind>,
+    /// Of a Register or Counter. `None` if it is absent or was released.
+    string: Option<Bytes>,
+    /// Of a Set or Map.
+    members: Members,
 }
 
-impl TypedKey {
+impl<'a> TypedKey<'a> {
     pub(super) fn read(
-        space: &dyn Keyspace,
-        lens: Lens<'_>,
+        space: &'a dyn Keyspace,
+        lens: Lens<'a>,
         root: SlotName,
         now_ms: u64,
-    ) -> Outcome<TypedKey> {
-        let (kind, spec) = (kind_of(lens.spec)?, showing_one(lens.spec));
-        let lens = Lens {
-            spec: &spec,
-            ..lens
+    ) -> Outcome<TypedKey<'a>> {
+        let kind = kind_of(lens.spec)?;
+        let (source, slot) = Source::open(space, lens, root, now_ms)?;
+        let expires = slot.expires().map(|expires| expires.at);
+        let mut fingerprint = view::fingerprint(&[(Path::root(), slot.clone())]);
+        let (string, members) = if kind == Kind::String {
+            (source.string(slot), Members::default())
+        } else {
+            (None, Members::read(&source, &mut fingerprint)?)
         };
-        let mut slots = vec![(Path::root(), space.slot(&root)?)];
-        if !spec.data_type.is_one_slot() {
-            slots.extend(space.below(&root)?);
-        }
-        if let Some(outlived) = slots[0].1.outlived(now_ms) {
-            for (path, slot) in &mut slots {
-                outlived.hide(path, slot);
-            }
-        }
-        let mut key = TypedKey {
-            root,
-            data_type: spec.data_type,
-            kind,
-            expires: expiry::of_key(&slots),
-            has_default_expiry: spec.rules.expires_after_ms.is_some(),
-            level: lens.level,
-            tag: index::hash(&view::fingerprint(&slots).to_be_bytes()),
-            parts: vec![index::Part::default(); kind as usize],
-            elements: BTreeMap::new(),
-            rows: BTreeSet::new(),
-            spellings: BTreeMap::new(),
-            fields: types::field_kinds(&lens, &slots),
-        };
-        if let Answer::One(value) = types::answer(&lens, &slots) {
-            key.take(value);
-        }
-        key.parts.push(index::Part {
-            length: key.rows.len() as u64,
+        let mut parts = vec![index::Part::default(); kind as usize];
+        parts.push(index::Part {
+            length: members.length as u64 + u64::from(string.is_some()),
             first: Bytes::new(),
             last: index::END,
         });
-        Ok(key)
+        Ok(TypedKey {
+            source,
+            data_type: lens.spec.data_type,
+            kind,
+            expires,
+            has_default_expiry: lens.spec.rules.expires_after_ms.is_some(),
+            level: lens.level,
+            tag: index::hash(&fingerprint.to_be_bytes()),
+            parts,
+            string,
+            members,
+        })
     }
 
-    fn take(&mut self, value: Value) {
-        let json = serde_json::from_slice(&value.data)
-            .ok()
-            .filter(|_| value.media.is_none());
-        match (self.kind, json) {
-            (Kind::Set, Some(Json::Array(members))) => {
-                for member in members {
-                    self.insert(shown(&member), Bytes::new());
-                    self.spellings
-                        .entry(shown(&member))
-                        .or_default()
-                        .push(member);
-                }
-            }
-            (Kind::Hash, Some(Json::Object(fields))) => {
-                for (name, value) in fields {
-                    self.insert(names::bytes(&name), shown(&value));
-                }
-            }
-            (_, Some(Json::String(text))) => self.insert(Bytes::new(), text.into()),
-            _ => self.insert(Bytes::new(), value.data),
-        }
-    }
-
-    fn insert(&mut self, name: Bytes, value: Bytes) {
-        let id = element::id(&name);
-        self.rows.insert(index::row(self.kind, &name, &value));
-        self.elements.insert(id, Element { name, value });
+    fn has_string(&self) -> bool {
+        self.kind == Kind::String && self.parts.iter().any(|part| part.length > 0)
     }
 
     fn action(&self, edit: &Edit, is_cleared: bool) -> Outcome<Action> {
-        let stored = self
-            .elements
-            .get(&element::id(&edit.name))
-            .filter(|_| !is_cleared);
-        let kept = stored.filter(|_| !edit.resets).map(|it| &it.value);
-        let mut value = edit
-            .sum
-            .as_ref()
-            .or(edit.assigned.as_ref())
-            .or(kept)
-            .cloned();
+        let mut value = edit.sum.as_ref().or(edit.assigned.as_ref()).cloned();
+        if value.is_none() && !is_cleared && !edit.resets {
+            value = self
+                .element(self.kind, &element::id(&edit.name))?
+                .map(|kept| kept.value);
+        }
         if let Some(added) = edit.added {
             let base = value.and_then(|base| numbers::integer(&base)).unwrap_or(0);
             value = Some(base.saturating_add(added).to_string().into());
         }
         let name = names::text(&edit.name);
-        let field = self.fields.get(&*name).filter(|_| !is_cleared);
+        let field = self.members.field_kind(&edit.name).filter(|_| !is_cleared);
         let counts = edit.added.filter(|_| !edit.resets);
         let operations = match (self.data_type, value) {
             (DataType::Set, Some(_)) => json!({ "add": [name] }),
             (DataType::Set, None) => {
-                json!({ "remove": self.spellings.get(&edit.name).cloned().unwrap_or_else(|| vec![json!(name)]) })
+                let mut spellings = self.members.spellings(&edit.name, self.level);
+                if spellings.is_empty() {
+                    spellings.push(json!(name));
+                }
+                json!({ "remove": spellings })
             }
             (DataType::Map, None) => json!({ "remove": [name] }),
-            (DataType::Map, Some(_)) if counts.is_some() && field != Some(&FieldKind::Register) => {
+            (DataType::Map, Some(_)) if counts.is_some() && field != Some(FieldKind::Register) => {
                 json!({ "increment": { name: counts } })
             }
             (DataType::Map, Some(value)) => {
@@ -147,7 +114,7 @@ impl TypedKey {
                 let no_number = || {
                     Rejection::TypeMismatch(format!(
                         "{} is a Counter collection, which stores only integers",
-                        self.root.collection
+                        self.source.root.collection
                     ))
                 };
                 json!({ "reset": true, "increment": numbers::integer(&value).ok_or_else(no_number)? })
@@ -166,7 +133,7 @@ impl TypedKey {
     }
 }
 
-impl Stored for TypedKey {
+impl Stored for TypedKey<'_> {
     fn only_kind(&self) -> Option<Kind> {
         Some(self.kind)
     }
@@ -180,10 +147,15 @@ impl Stored for TypedKey {
     }
 
     fn held_bytes(&self) -> usize {
-        self.elements
-            .values()
-            .map(|one| size_of::<Element>() + one.name.len() + one.value.len())
-            .sum()
+        self.members.bytes()
+            + self
+                .string
+                .as_ref()
+                .map_or(0, |value| size_of::<Element>() + value.len())
+    }
+
+    fn release_values(&mut self) {
+        self.string = None;
     }
 
     fn parts(&self) -> &[index::Part] {
@@ -195,21 +167,35 @@ impl Stored for TypedKey {
     }
 
     fn element(&self, _: Kind, id: &Bytes) -> Outcome<Option<Element>> {
-        Ok(self.elements.get(id).cloned())
+        if !self.has_string() || !id.is_empty() {
+            return self.members.element(&self.source, id);
+        }
+        let value = match &self.string {
+            Some(kept) => Some(kept.clone()),
+            None => self.source.string(self.source.slot(Path::root())?),
+        };
+        Ok(value.map(|value| Element {
+            name: Bytes::new(),
+            value,
+        }))
     }
 
     fn rows(&self, _: Kind, span: &Span) -> Outcome<Vec<Bytes>> {
-        Ok(span.among(&self.rows))
+        Ok(if self.has_string() {
+            span.among(&BTreeSet::from([Bytes::new()]))
+        } else {
+            self.members.rows(span)
+        })
     }
 
     fn intents(&self, edits: Edits) -> Outcome<Vec<Intent>> {
-        let delete = Intent::for_key(&self.root, Action::Delete);
+        let delete = Intent::for_key(&self.source.root, Action::Delete);
         if !edits.is_present {
             return Ok(vec![delete]);
         }
         let expiring = |action, expiry| Intent {
             expiry,
-            ..Intent::for_key(&self.root, action)
+            ..Intent::for_key(&self.source.root, action)
         };
         if edits.elements.is_empty() {
             return Ok(vec![expiring(Action::Touch, edits.expiry)]);
@@ -241,23 +227,4 @@ fn kind_of(spec: &CollectionSpec) -> Outcome<Kind> {
         spec.name
     )
     .into())
-}
-
-/// Redis has no siblings.
-fn showing_one(spec: &CollectionSpec) -> CollectionSpec {
-    let mut spec = spec.clone();
-    if spec.policy == Policy::KeepSiblings {
-        spec.policy = Policy::LastWriterWins;
-    }
-    if spec.update_delete == UpdateDelete::KeepBoth {
-        spec.update_delete = UpdateDelete::UpdateWins;
-    }
-    spec
-}
-
-/// Texts lose their quotes.
-fn shown(value: &Json) -> Bytes {
-    value
-        .as_str()
-        .map_or_else(|| value.to_string().into(), names::bytes)
 }

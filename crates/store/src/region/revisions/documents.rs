@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use atoll_core::revisions::keys::{self, Name};
 use atoll_core::revisions::{Database, Head, Stored, Tree};
-use atoll_core::state::SlotName;
+use atoll_core::state::{SlotName, WriteState as _};
 use atoll_core::{CollectionName, Dot, Entry, Key, Operation, Timestamp, VersionVector, piece};
 
 use crate::error::StoreError;
@@ -48,6 +48,7 @@ impl Work<'_> {
         let mut has_changed = false;
         for (key, written) in documents {
             has_changed |= self.index_document(collection, name, &mut totals, key, written)?;
+            self.tx.release_memory()?;
         }
         if has_changed {
             self.set_totals(collection, name, totals);

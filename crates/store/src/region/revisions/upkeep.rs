@@ -104,6 +104,7 @@ impl Work<'_> {
         {
             self.look_at_chunks(collection, now, &mut operations)?;
             self.sweep(collection, now, &mut operations)?;
+            self.tx.release_memory()?;
         }
         if !operations.is_empty() {
             self.originate_whole(Entry {

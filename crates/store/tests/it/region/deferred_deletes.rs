@@ -6,7 +6,8 @@ use bytes::Bytes;
 
 use atoll_core::expiry::Expiry;
 use atoll_core::intent::{Action, Intent, Precondition};
-use atoll_core::types::mixed::Batch;
+use atoll_core::state::SlotName;
+use atoll_core::types::mixed::{Batch, Keyspace as _};
 use atoll_core::{Level, MemberState, UpdateDelete, types, view};
 use atoll_dice::Dice;
 use atoll_store::engine::Family;
@@ -188,6 +189,48 @@ fn a_state_copy_includes_the_slices() {
     assert_eq!(
         shown(&**regions.seats[0].engine()),
         shown(&**regions.seats[1].engine())
+    );
+}
+
+#[test]
+fn a_page_of_a_deleted_key_has_only_its_survivors() {
+    let mut regions = with_hash();
+    regions.write(1, 2, &redis("hset k new y"));
+    regions.write(0, 3, &redis("del k"));
+    regions.deliver(0, 1, ALL);
+    let (seat, root) = (&regions.seats[1], SlotName::root(&name("cache"), &key("k")));
+    assert!(has_slices(seat));
+    let space = Space::stored(&**seat.engine(), seat.region().catalog());
+    let page = space.page_below(&root, &root.path).unwrap();
+    assert_eq!(
+        page.slots
+            .iter()
+            .filter(|(_, slot)| slot.has_live_sibling())
+            .count(),
+        1
+    );
+}
+
+#[test]
+fn a_copy_from_level_nine_removes_the_slices_of_an_interrupted_copy() {
+    let mut regions = regions_with(2, Level::NINTH, UpdateDelete::UpdateWins);
+    regions.set_state(0, 1, MemberState::Retired);
+    regions.anew(1);
+    let (mut deleting, mut orphans) = (with_hash(), atoll_store::engine::Batch::new());
+    deleting.write(0, 2, &redis("del k"));
+    for (family, key, value) in deleting.seats[0].everything() {
+        if key.starts_with(b"deferred/") {
+            orphans.put(family, &key, &value);
+        }
+    }
+    regions.seats[1].engine().commit(&orphans).unwrap();
+    assert!(has_slices(&regions.seats[1]));
+    regions.copy(0, 1, ALL, ALL);
+    assert!(
+        !regions.seats[1]
+            .everything()
+            .iter()
+            .any(|(_, key, _)| key.starts_with(b"deferred/"))
     );
 }
 

@@ -107,7 +107,7 @@ pub(super) fn expire(regions: &mut Regions, place: usize, ms: u64) -> bool {
 }
 
 /// The number of slots below a root that have a version or a live counter.
-fn elements_left(seat: &Seat) -> usize {
+pub(super) fn elements_left(seat: &Seat) -> usize {
     let slots = shown(&**seat.engine()).slots.into_iter();
     slots
         .filter(|(name, (versions, counter))| {
@@ -117,7 +117,7 @@ fn elements_left(seat: &Seat) -> usize {
 }
 
 /// Replays each region's commands with little memory, and compares all bytes.
-fn check_replay(regions: &Regions, kind: Kind, memory_bytes: usize) {
+pub(super) fn check_replay(regions: &Regions, kind: Kind, memory_bytes: usize) {
     for (place, commands) in regions.commands.iter().enumerate() {
         let mut seat = Seat::new(kind, &identity(place));
         seat.set_memory(memory_bytes);

@@ -25,6 +25,7 @@ mod escrow;
 mod expired_deletes;
 mod expiry;
 mod grouping;
+mod grown_keys;
 mod history;
 mod hot_key;
 mod idempotency;

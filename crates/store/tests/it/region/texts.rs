@@ -2,13 +2,13 @@
 
 use bytes::Bytes;
 
-use atoll_core::intent::{Action, Intent};
+use atoll_core::intent::{Action, Intent, Precondition};
 use atoll_core::text::Change;
-use atoll_core::{DataType, Key, Policy, Timestamp, UpdateDelete};
+use atoll_core::{DataType, Key, Level, Policy, Timestamp, UpdateDelete};
 use atoll_store::Command;
 use atoll_store::texts::Reader;
 
-use super::commands::{at, configure, name, spec};
+use super::commands::{at, configure, name, provided, spec};
 use super::engines::Kind;
 use super::recovery::{bytes, come_back};
 use super::regions::Regions;
@@ -107,6 +107,44 @@ fn a_text_is_read_as_its_last_version_had_it() {
         [0, 1, 2, 3, 4].map(was),
         ["", "A", "AB", "ABC", "ABCd"].map(str::as_bytes)
     );
+}
+
+#[test]
+fn a_text_of_many_pages_is_compacted_deleted_and_restored() {
+    let mut regions = with_texts();
+    regions.apply(
+        0,
+        Command::Level {
+            now: at(1),
+            level: Level::NEWEST,
+        },
+    );
+    regions.settle();
+    regions.seats[0].set_memory(4 << 10);
+    for ms in 10..90 {
+        regions.write(0, ms, &[typing("a")]).unwrap();
+        regions.write(1, ms, &[typing("b")]).unwrap();
+        if ms == 50 {
+            regions.settle();
+            fold(&mut regions, ms, "AB");
+        }
+    }
+    regions.settle();
+    let delete = [provided(
+        Precondition::Present,
+        Intent {
+            action: Action::Delete,
+            ..typing("")
+        },
+    )];
+    regions.write(0, 100, &delete).unwrap();
+    assert!(read(&regions, 0, |reader| reader.text.is_deleted()));
+    assert!(regions.seats[0].write(101, &delete).is_err());
+    assert!(regions.seats[0].write(101, &[typing("c")]).is_err());
+    regions
+        .write(0, 102, &[Change::Restore(()).intent(name("p"), home())])
+        .unwrap();
+    assert!(read(&regions, 0, |reader| reader.text.is_present()));
 }
 
 #[test]

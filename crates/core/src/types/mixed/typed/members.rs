@@ -1,0 +1,314 @@
+//! The members of a Set or Map, found in one pass over its slots. Apply keeps only their names, and reads a value on demand.
+//!
+//! Several stored names can be *aliases* of one member, such as `1` and `"1"`. Of a Map's aliases, the last in path order counts.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use serde_json::Value as Json;
+
+use super::directory::{Directory, Listed, Place};
+use super::source::{Source, shown};
+use crate::types::element::{distinct, respelled};
+use crate::types::mixed::draft::Effort;
+use crate::types::mixed::element::{self, Element};
+use crate::types::mixed::{Outcome, Span, index, names};
+use crate::types::{FieldKind, map};
+use crate::{DataType, Level, Path, Slot, view};
+
+/// The most elements of a set field that a command can read, from level 10 on. Rendering them needs a sort.
+const RENDERED_MAX: usize = 1 << 20;
+
+#[derive(Default)]
+pub(super) struct Members {
+    directory: Directory,
+    /// Empty in apply.
+    values: BTreeMap<Place, Bytes>,
+    pub(super) length: usize,
+    /// Beyond [`Effort::MAX`], the directory is incomplete, and the draft is rejected.
+    name_bytes: usize,
+    value_bytes: usize,
+}
+
+/// A Map's field, as far as its slots have been read.
+struct Field {
+    name: String,
+    kind: FieldKind,
+    /// `None` for a set.
+    value: Option<Bytes>,
+    bytes: usize,
+}
+
+impl Members {
+    /// Also extends the `fingerprint` of the root to the whole key.
+    pub(super) fn read(source: &Source<'_>, fingerprint: &mut u128) -> Outcome<Members> {
+        let (mut members, lens) = (Members::default(), source.lens());
+        let (mut current, mut old_spellings) =
+            (None::<Field>, BTreeMap::<String, Vec<String>>::new());
+        source.each_below(&Path::root(), &mut |path, slot| {
+            if lens.spec.data_type == DataType::Map {
+                if let Some(next) = Field::of(source, &path, &slot) {
+                    let finished = current.take_if(|field| field.name != next.name);
+                    members.push_field(source, finished);
+                    current = Some(next.after(current.take()));
+                }
+            } else if let Some(text) = live_element(&path, &slot, 1) {
+                members.push(&text, None);
+                if let Some(canonical) = respelled(&text, lens.level) {
+                    old_spellings.entry(canonical).or_default().push(text);
+                }
+            }
+            *fingerprint = view::extend_fingerprint(*fingerprint, &[(path, slot)]);
+        })?;
+        members.push_field(source, current);
+        if members.name_bytes <= Effort::MAX {
+            members.finish(source, &hidden_spellings(source, old_spellings)?)?;
+        }
+        Ok(members)
+    }
+
+    /// What all members would take as [`Element`]s.
+    pub(super) fn bytes(&self) -> usize {
+        self.name_bytes + self.value_bytes
+    }
+
+    pub(super) fn element(&self, source: &Source<'_>, id: &Bytes) -> Outcome<Option<Element>> {
+        let Some(listed) = self.aliases(id).pop() else {
+            return Ok(None);
+        };
+        Ok(Some(Element {
+            name: self.name(listed),
+            value: self.value(source, listed)?,
+        }))
+    }
+
+    pub(super) fn rows(&self, span: &Span) -> Vec<Bytes> {
+        let (mut groups, mut rows) = (self.directory.groups(span), BTreeSet::<Bytes>::new());
+        while rows.len() < span.count {
+            let next = if span.is_backward {
+                groups.next_back()
+            } else {
+                groups.next()
+            };
+            let Some(group) = next else {
+                break;
+            };
+            let found = group
+                .iter()
+                .map(|one| index::row(element::Kind::Set, &self.name(*one), b""));
+            rows.extend(found.filter(|row| span.from <= *row && *row < span.to));
+        }
+        span.among(&rows)
+    }
+
+    /// The kind of the field that a write to this name changes.
+    pub(super) fn field_kind(&self, name: &Bytes) -> Option<FieldKind> {
+        let text = names::text(name).into_owned();
+        self.aliases(&element::id(name))
+            .into_iter()
+            .find(|one| self.directory.text(*one) == text)?
+            .field
+    }
+
+    /// The elements of a Set that show as this name.
+    pub(super) fn spellings(&self, name: &Bytes, level: Level) -> Vec<Json> {
+        let texts = self
+            .aliases(&element::id(name))
+            .into_iter()
+            .map(|one| self.directory.text(one).to_owned());
+        distinct(texts, level)
+            .iter()
+            .filter_map(|text| serde_json::from_str::<Json>(text).ok())
+            .collect()
+    }
+
+    fn push(&mut self, text: &str, field: Option<FieldKind>) -> Option<Place> {
+        let name = name_of(text, field);
+        self.name_bytes += size_of::<Element>() + name.len();
+        if self.name_bytes > Effort::MAX {
+            return None;
+        }
+        let place = self
+            .directory
+            .push(index::spread(&element::id(&name)), text, field);
+        if place.is_none() {
+            self.name_bytes += Effort::MAX;
+        }
+        place
+    }
+
+    fn push_field(&mut self, source: &Source<'_>, field: Option<Field>) {
+        let Some(Field {
+            name,
+            kind,
+            value,
+            bytes,
+        }) = field
+        else {
+            return;
+        };
+        self.value_bytes += bytes;
+        let place = self.push(&name, Some(kind));
+        if source.space.keeps_values() && self.bytes() <= Effort::MAX {
+            self.values.extend(place.zip(value));
+        }
+    }
+
+    /// Sorts the members, and counts each of them once.
+    fn finish(&mut self, source: &Source<'_>, hidden: &BTreeSet<String>) -> Outcome<()> {
+        self.directory.finish(hidden);
+        for text in hidden {
+            self.name_bytes = self
+                .name_bytes
+                .saturating_sub(size_of::<Element>() + shown(text).len());
+        }
+        let all = Span::ALL;
+        for group in self.directory.groups(&all) {
+            let mut seen = BTreeSet::<Bytes>::new();
+            for &listed in group.iter().rev() {
+                if group.len() == 1 || seen.insert(self.name(listed)) {
+                    self.length += 1;
+                } else {
+                    let (name, value) = (self.name(listed), self.value(source, listed)?);
+                    self.name_bytes = self
+                        .name_bytes
+                        .saturating_sub(size_of::<Element>() + name.len());
+                    self.value_bytes = self.value_bytes.saturating_sub(value.len());
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn aliases(&self, id: &Bytes) -> Vec<Listed> {
+        let mut found = self.directory.group(index::spread(id)).to_vec();
+        found.retain(|one| element::id(&self.name(*one)) == *id);
+        found
+    }
+
+    fn name(&self, listed: Listed) -> Bytes {
+        name_of(self.directory.text(listed), listed.field)
+    }
+
+    fn value(&self, source: &Source<'_>, listed: Listed) -> Outcome<Bytes> {
+        let Some(kind) = listed.field else {
+            return Ok(Bytes::new());
+        };
+        if let Some(kept) = self.values.get(&listed.place) {
+            return Ok(kept.clone());
+        }
+        let path = map::place(self.directory.text(listed), kind);
+        match kind {
+            FieldKind::Register => Ok(source.register(&source.slot(path)?).unwrap_or_default()),
+            FieldKind::Counter => Ok(sum(&source.slot(path)?)),
+            FieldKind::Set => render_set(source, &path),
+        }
+    }
+}
+
+impl Field {
+    /// The field as it would be with only this slot.
+    fn of(source: &Source<'_>, path: &Path, slot: &Slot) -> Option<Field> {
+        let mut segments = path.segments();
+        let kind = FieldKind::from_segment(segments.get(1)?)?;
+        let value: Option<Bytes> = match kind {
+            FieldKind::Set => None,
+            FieldKind::Register if segments.len() == 2 => Some(source.register(slot)?),
+            FieldKind::Counter if segments.len() == 2 && slot.counter.is_live() => Some(sum(slot)),
+            FieldKind::Register | FieldKind::Counter => return None,
+        };
+        let bytes = match &value {
+            Some(value) => value.len(),
+            None => "[]".len() + live_element(path, slot, 3)?.len(),
+        };
+        Some(Field {
+            name: String::from_utf8(segments.swap_remove(0)).ok()?,
+            kind,
+            value,
+            bytes,
+        })
+    }
+
+    /// Adds the field's earlier slots. Paths sort as counter, register, set. A register hides a set, and both hide a counter.
+    fn after(mut self, earlier: Option<Field>) -> Field {
+        match earlier {
+            Some(earlier) if earlier.kind == FieldKind::Register => return earlier,
+            // A comma replaces one pair of brackets.
+            Some(earlier) if earlier.kind == FieldKind::Set => self.bytes += earlier.bytes - 1,
+            Some(_) | None => {}
+        }
+        self
+    }
+}
+
+fn name_of(text: &str, field: Option<FieldKind>) -> Bytes {
+    if field.is_some() {
+        names::bytes(text)
+    } else {
+        shown(text)
+    }
+}
+
+fn sum(slot: &Slot) -> Bytes {
+    shown(&slot.counter.value().to_string())
+}
+
+/// The text of a live element whose path has `depth` segments.
+fn live_element(path: &Path, slot: &Slot, depth: usize) -> Option<String> {
+    let mut segments = path.segments();
+    if segments.len() != depth || !slot.has_live_sibling() {
+        return None;
+    }
+    String::from_utf8(segments.pop()?).ok()
+}
+
+/// Level 1 stored `1` and `1.0` separately, and readers see only one of them. `old` has such texts by their canonical form.
+fn hidden_spellings(
+    source: &Source<'_>,
+    old: BTreeMap<String, Vec<String>>,
+) -> Outcome<BTreeSet<String>> {
+    let mut hidden = BTreeSet::<String>::new();
+    for (canonical, mut texts) in old {
+        if source
+            .slot(Path::root().child(canonical.as_bytes()))?
+            .has_live_sibling()
+        {
+            texts.push(canonical);
+        }
+        let visible = distinct(texts.iter().cloned(), source.lens().level);
+        hidden.extend(texts.into_iter().filter(|text| !visible.contains(text)));
+    }
+    Ok(hidden)
+}
+
+/// A Map's set field as a JSON array.
+fn render_set(source: &Source<'_>, field: &Path) -> Outcome<Bytes> {
+    let level = source.lens().level;
+    let (mut texts, mut bytes, mut fits) = (Vec::<String>::new(), 0_usize, true);
+    source.each_below(field, &mut |path, slot| {
+        if fits && let Some(text) = live_element(&path, &slot, 3) {
+            bytes += text.len();
+            texts.push(text);
+            // The draft counts a value once with its key, and twice when it is read.
+            fits = 3 * bytes <= Effort::MAX
+                && (texts.len() <= RENDERED_MAX || level < Level::EXACT_LIMITS);
+        }
+    })?;
+    if !fits {
+        return Err(Effort::exceeded());
+    }
+    let mut array = Vec::<u8>::with_capacity(bytes + texts.len() + 2);
+    array.push(b'[');
+    for text in distinct(texts.into_iter(), level) {
+        if array.len() > 1 {
+            array.push(b',');
+        }
+        if text.starts_with('"') {
+            array.extend_from_slice(text.as_bytes());
+        } else {
+            array.extend_from_slice(&shown(&text));
+        }
+    }
+    array.push(b']');
+    Ok(Bytes::from(array))
+}

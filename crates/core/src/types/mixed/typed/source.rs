@@ -1,0 +1,108 @@
+//! Reads the slots of a typed key as Redis sees them: without siblings, and without an outlived part.
+
+use bytes::Bytes;
+use serde_json::Value as Json;
+
+use crate::lifetime::Outlived;
+use crate::state::SlotName;
+use crate::types::mixed::{Keyspace, Outcome, names};
+use crate::view::{self, Answer, Lens};
+use crate::{CollectionSpec, Content, Path, Policy, Slot, UpdateDelete, types};
+
+pub(super) struct Source<'a> {
+    pub(super) space: &'a dyn Keyspace,
+    pub(super) root: SlotName,
+    declared: Lens<'a>,
+    spec: CollectionSpec,
+    outlived: Option<Outlived>,
+}
+
+impl<'a> Source<'a> {
+    /// Also returns the root slot.
+    pub(super) fn open(
+        space: &'a dyn Keyspace,
+        declared: Lens<'a>,
+        root: SlotName,
+        now_ms: u64,
+    ) -> Outcome<(Source<'a>, Slot)> {
+        let mut spec: CollectionSpec = declared.spec.clone();
+        if spec.policy == Policy::KeepSiblings {
+            spec.policy = Policy::LastWriterWins;
+        }
+        if spec.update_delete == UpdateDelete::KeepBoth {
+            spec.update_delete = UpdateDelete::UpdateWins;
+        }
+        let slot = space.slot(&root)?;
+        let source = Source {
+            space,
+            root,
+            declared,
+            spec,
+            outlived: slot.outlived(now_ms),
+        };
+        let slot = source.visible(&Path::root(), slot);
+        Ok((source, slot))
+    }
+
+    pub(super) fn lens(&self) -> Lens<'_> {
+        Lens {
+            spec: &self.spec,
+            regions: self.declared.regions,
+            level: self.declared.level,
+        }
+    }
+
+    pub(super) fn slot(&self, path: Path) -> Outcome<Slot> {
+        let at = self.root.at(path);
+        Ok(self.visible(&at.path, self.space.slot(&at)?))
+    }
+
+    pub(super) fn each_below(
+        &self,
+        parent: &Path,
+        visit: &mut dyn FnMut(Path, Slot),
+    ) -> Outcome<()> {
+        self.space
+            .each_below(&self.root.at(parent.clone()), &mut |path, slot| {
+                let slot = self.visible(&path, slot);
+                visit(path, slot);
+            })?;
+        Ok(())
+    }
+
+    /// The value of a Register or Counter with this root slot.
+    pub(super) fn string(&self, root: Slot) -> Option<Bytes> {
+        let Answer::One(value) = types::answer(&self.lens(), &[(Path::root(), root)]) else {
+            return None;
+        };
+        Some(match serde_json::from_slice::<String>(&value.data) {
+            Ok(text) if value.media.is_none() => Bytes::from(text),
+            // A slice would keep the other siblings in memory.
+            _ => Bytes::copy_from_slice(&value.data),
+        })
+    }
+
+    /// The value of a Map's register field.
+    pub(super) fn register(&self, slot: &Slot) -> Option<Bytes> {
+        match &view::choose(&self.lens(), slot).winner?.content {
+            Content::Value(value) => Some(shown(&String::from_utf8_lossy(&value.data))),
+            Content::Object | Content::Tombstone => None,
+        }
+    }
+
+    fn visible(&self, path: &Path, mut slot: Slot) -> Slot {
+        if let Some(outlived) = &self.outlived {
+            outlived.hide(path, &mut slot);
+        }
+        slot
+    }
+}
+
+/// JSON text as a client gets it. Strings lose their quotes.
+pub(super) fn shown(text: &str) -> Bytes {
+    match serde_json::from_str::<Json>(text) {
+        Ok(Json::String(string)) => names::bytes(&string),
+        Ok(other) => Bytes::from(other.to_string()),
+        Err(_) => Bytes::copy_from_slice(text.as_bytes()),
+    }
+}
