@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures_util::FutureExt as _;
 
 use atoll_api::http::Reason;
 use atoll_core::revisions::keys::{self, Kind, Name};
@@ -15,11 +16,20 @@ use atoll_store::engine::Read;
 use atoll_store::revisions::{Reader, first_key};
 use atoll_store::{StoreError, query};
 
+use super::live_state;
 use super::restoring::{PAGE_BYTES, PAGE_KEYS, Past, Restore};
 use super::reverting::{Change, Newer};
 use super::writing_back::WritingBack;
+use crate::metered::{Metered, Retains};
 use crate::{Batch, Database};
+use atoll_node_host::memory::Pool;
 use atoll_node_region::backup::jobs::Failure;
+
+/// An edit is held as it was read, and encoded.
+const EDIT_COPIES: usize = 2;
+/// About the memory of a revision ID, and of the description of an attachment.
+const REVISION_BYTES: usize = 64;
+const ATTACHMENT_BYTES: usize = 256;
 
 /// Documents of one database that are not as they were.
 struct Page {
@@ -54,6 +64,13 @@ impl Restore {
         let prefix = Bytes::from(self.request.prefix.clone().unwrap_or_default());
         let (mut from, mut current) = (prefix.to_vec(), None::<(Name, bool)>);
         while let Some(page) = self.read_page(past, collection, &prefix, from).await? {
+            let bytes: usize = page
+                .documents
+                .iter()
+                .flat_map(|one| &one.edits)
+                .map(edit_bytes)
+                .sum();
+            let _memory = self.data.memory().charge(Pool::Reads, EDIT_COPIES * bytes);
             // Its own first write would make the database look newer.
             let known = current.take().filter(|(name, _)| *name == page.name);
             let is_newer = match known {
@@ -76,12 +93,20 @@ impl Restore {
     ) -> Result<Option<Page>, Failure> {
         self.check_leads()?;
         let (scratch, newer) = (Arc::clone(&past.scratch), self.newer.clone());
-        let (collection, prefix) = (collection.clone(), prefix.clone());
-        let read = self.data.node().raft().read_aside(move |engine| {
-            let old = &**scratch.region().engine();
-            engine.snapshot(|live| page([old, live], &collection, &prefix, from, &newer))
-        });
-        (read.await).map_err(|why| Failure::new(Reason::StorageFailed, why))
+        let (name, prefix) = (collection.clone(), prefix.clone());
+        let read = live_state::read(
+            &self.data,
+            collection,
+            Retains::Response,
+            move |live, meter| {
+                let (old, live) = (
+                    Metered(&**scratch.region().engine(), meter),
+                    Metered(live, meter),
+                );
+                page([&old, &live], &name, &prefix, from.clone(), &newer)
+            },
+        );
+        read.boxed().await
     }
 
     async fn write_page(
@@ -216,13 +241,9 @@ fn page(
         }
         from = after(&key);
         if kind == Kind::Document
-            && let Some(one) = differing(&then, &now, key, newer)?
+            && let Some(one) = differing(&then, &now, key, newer, states[0])?
         {
-            bytes += one
-                .edits
-                .iter()
-                .map(|edit| edit.body.json.len())
-                .sum::<usize>();
+            bytes += one.edits.iter().map(edit_bytes).sum::<usize>();
             documents.push(one);
         }
     }
@@ -240,6 +261,7 @@ fn differing(
     now: &Reader<'_>,
     key: Key,
     newer: &Newer,
+    metered: &dyn Read,
 ) -> Result<Option<Differing>, StoreError> {
     let (old, live) = (then.tree(&key)?, now.tree(&key)?);
     let body = |reader: &Reader<'_>, tree: &Head| {
@@ -256,7 +278,7 @@ fn differing(
     };
     let mut edits = Vec::new();
     if live.stored.is_empty() {
-        let ancestry = old.ancestry();
+        let (ancestry, mut bytes) = (old.ancestry(), 0_usize);
         for leaf in old.leaves() {
             edits.push(Edit {
                 is_replicated: true,
@@ -264,6 +286,8 @@ fn differing(
                 is_deleted: leaf.is_deleted,
                 body: then.body(&key, leaf)?.unwrap_or_else(nothing),
             });
+            bytes += edits.last().map_or(0, edit_bytes);
+            metered.reserve_memory(EDIT_COPIES * bytes)?;
         }
     } else if let Some(mut body) = was {
         body.attachments.iter_mut().for_each(|one| one.revpos = 0);
@@ -291,6 +315,12 @@ fn differing(
         is_newer: (live.stored.iter()).any(|one| newer.has(one.written.dot(), one.time)),
         key,
     }))
+}
+
+fn edit_bytes(edit: &Edit) -> usize {
+    edit.body.json.len()
+        + REVISION_BYTES * edit.history.len()
+        + ATTACHMENT_BYTES * edit.body.attachments.len()
 }
 
 fn says_the_same(a: &Body, b: &Body) -> bool {

@@ -73,6 +73,13 @@ async fn many_values_below_a_long_name_are_restored() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_map_is_restored_right_after_its_deferred_delete() {
+    let fields = Value::from_iter((0..9000).map(|n| (format!("f{n}"), json!("v"))));
+    let line = json!({"key": "k", "value": fields}).to_string();
+    restored("type: Map", &line, &["eu DELETE c/keys/k"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn stock_beyond_64_bits_is_restored() {
     let line = r#"{"key":"k","value":27670116110564327421}"#;
     let add = r#"us POST c/keys/k/ops {"increment":9223372036854775807,"oversized":true}"#;
