@@ -70,6 +70,7 @@ pub struct LocalRegion {
     /// `None` until the first count.
     pub(crate) open_conflicts: watch::Sender<Option<BTreeMap<CollectionName, u64>>>,
     pub(crate) broken: Broken,
+    pub(crate) reporting: tokio::sync::Mutex<()>,
 }
 
 impl LocalRegion {
@@ -130,6 +131,7 @@ impl LocalRegion {
             asking: Asking::default(),
             open_conflicts: watch::Sender::new(None),
             broken: Mutex::default(),
+            reporting: tokio::sync::Mutex::default(),
             host,
             raft,
             members,

@@ -67,7 +67,7 @@ impl LocalRegion {
             findings: failing.concat(),
             ..Overview::default()
         };
-        overview.findings = diagnosis::diagnose(&overview);
+        overview.findings = self.report(|| diagnosis::diagnose(&overview));
         let overview = Arc::new(overview);
         *last = Some((Instant::now(), Arc::clone(&overview)));
         overview

@@ -12,6 +12,7 @@ use atoll_api::compat::decode_leniently;
 use atoll_api::diagnosis::PATIENCE_SECONDS;
 use atoll_api::http::MemberList;
 use atoll_client::{ClientError, Dialer, NodeClient};
+use atoll_node_host::surroundings::Work;
 
 /// For one member's answer.
 pub(crate) const ANSWER_WITHIN: Duration = Duration::from_secs(3);
@@ -23,7 +24,9 @@ pub(crate) async fn fetch<T: DeserializeOwned>(
     within: Duration,
 ) -> Result<T, ClientError> {
     let body = client.fetch(address, path, within).await?;
-    serde_json::from_slice(&body).map_err(|error| ClientError::Unexpected {
+    // A simulation has one thread, so it parses in place.
+    let parsed = Work::Threads.run_sized(body.len(), || serde_json::from_slice::<T>(&body));
+    parsed.map_err(|error| ClientError::Unexpected {
         server: address.to_owned(),
         status: 200,
         detail: error.to_string(),

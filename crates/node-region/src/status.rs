@@ -26,13 +26,43 @@ use atoll_node_host::surroundings::Work;
 use atoll_node_host::telemetry::process;
 use atoll_node_host::tls::NodeTls;
 
+/// The most collections and indexes that a serving thread describes itself.
+const INLINE_ITEMS_MAX: usize = 1024;
 const COUNTED_EVERY: Duration = Duration::from_secs(2);
 
 impl LocalRegion {
     /// The node's view of its region and of the others.
     #[must_use]
     pub fn status(&self) -> Status {
-        of(self)
+        self.report(|| of(self))
+    }
+
+    /// Runs work that grows with the catalog. If that is large, another thread serves requests meanwhile.
+    pub fn report<T>(&self, work: impl FnOnce() -> T) -> T {
+        if self.has_large_catalog() {
+            self.host.surroundings.work.run_here(work)
+        } else {
+            work()
+        }
+    }
+
+    /// A request holds this around [`LocalRegion::report`], so that only one large report is in memory.
+    pub async fn report_turn(&self) -> Option<tokio::sync::MutexGuard<'_, ()>> {
+        if self.has_large_catalog() {
+            Some(self.reporting.lock().await)
+        } else {
+            None
+        }
+    }
+
+    fn has_large_catalog(&self) -> bool {
+        let catalog = self.catalog();
+        catalog
+            .collections
+            .values()
+            .map(|spec| 1 + spec.rules.fields.len())
+            .sum::<usize>()
+            > INLINE_ITEMS_MAX
     }
 
     /// The same, as `/v1/status` has it.

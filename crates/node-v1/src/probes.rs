@@ -28,7 +28,9 @@ pub(crate) async fn ready(http: V1) -> Answer {
 
 pub(crate) async fn metrics(http: V1) -> Answer {
     let media = HeaderValue::from_static(media_type::METRICS);
-    let text = http.node().metrics().render().ok_or_else(|| {
+    let _turn = http.node().report_turn().await;
+    let text = http.node().report(|| http.node().metrics().render());
+    let text = text.ok_or_else(|| {
         let detail = "metrics are disabled, because the node was started with OTEL_SDK_DISABLED=true; restart the node without that variable";
         Refused::new(Reason::NotFound, detail)
     })?;

@@ -19,6 +19,7 @@ pub(crate) async fn status(http: V1, request: Request) -> Answer {
         .headers()
         .get(USER_AGENT)
         .is_some_and(|agent| agent.as_bytes().starts_with(b"atoll-node/"));
+    let _turn = http.node().report_turn().await;
     let mut answer = if is_from_node {
         http.node().status_with_chores()
     } else {
@@ -30,7 +31,8 @@ pub(crate) async fn status(http: V1, request: Request) -> Answer {
             escrow.stock.retain(|one| rights.concern(&one.collection));
         }
     }
-    reply::json(StatusCode::OK, &answer)
+    http.node()
+        .report(move || reply::json(StatusCode::OK, &answer))
 }
 
 #[derive(Default, serde::Deserialize)]
@@ -46,10 +48,15 @@ pub(crate) async fn overview(http: V1, request: Request) -> Answer {
     } else {
         http.node().overview().await
     };
-    let Some(rights) = bounds(&http)? else {
-        return reply::json(StatusCode::OK, &*whole);
+    let _turn = http.node().report_turn().await;
+    http.node().report(|| show_overview(&http, &whole))
+}
+
+fn show_overview(http: &V1, whole: &Overview) -> Answer {
+    let Some(rights) = bounds(http)? else {
+        return reply::json(StatusCode::OK, whole);
     };
-    let mut answer = Overview::clone(&whole);
+    let mut answer = whole.clone();
     for region in &mut answer.regions {
         region
             .status

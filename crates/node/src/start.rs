@@ -28,7 +28,7 @@ use atoll_node_host::guarded_engine::guarded;
 use atoll_node_host::host::Host;
 use atoll_node_host::memory::{MemoryBudget, Pool};
 use atoll_node_host::sizing;
-use atoll_node_host::surroundings::{Listener, Surroundings};
+use atoll_node_host::surroundings::{Listener, Surroundings, Work};
 use atoll_node_host::tls::{self, NodeTls};
 use atoll_node_http::{self as http, Bounds};
 use atoll_node_raft::Group;
@@ -300,7 +300,7 @@ impl Node {
         let raft_client = NodeClient::new(to_region, NODE_CONNECTS_WITHIN);
         let levels = NodeLevels::open(&engine, clock.clone(), Arc::clone(&published), disk.clone())
             .map_err(unusable)?;
-        let group = Group::start(
+        let starting = Group::start(
             region,
             Arc::clone(&published),
             formed.record.id,
@@ -319,9 +319,12 @@ impl Node {
                 .as_ref()
                 .and_then(|testing| testing.commands_kept),
             surroundings.work,
-        )
-        .await
-        .map_err(StartError::Raft)?;
+        );
+        let started = match surroundings.work {
+            Work::Threads => Box::pin(met_at.answer_during(starting)).await,
+            Work::InLine { .. } => starting.await,
+        };
+        let group = started.map_err(StartError::Raft)?;
         let host = Host::new(config, surroundings, clock, tls, metrics, memory);
         let (raft, waiting) = RaftNode::new(
             &host,

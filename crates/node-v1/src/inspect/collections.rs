@@ -45,40 +45,43 @@ pub(crate) async fn get(http: V1, request: Request) -> Answer {
     };
     let names = Vec::from_iter(specs.iter().map(|spec| spec.name.clone()));
     let mut sizes = data.sizes(names).await?;
-    let (statuses, mut table) = (http.node().status().collections, CollectionTable::default());
-    table.restricted = collection.is_none() && !is_visible("*");
-    for spec in specs {
-        let mut row = settings(
-            spec,
-            statuses.iter().find(|one| one.name == spec.name.as_str()),
-        );
-        for index in &catalog.indexes {
-            let name = index.collection.as_str();
-            if index.field.references.as_ref() == Some(&spec.name) && is_visible(name) {
-                row.referenced_by.push(name.to_owned());
+    let _turn = http.node().report_turn().await;
+    http.node().report(|| {
+        let (statuses, mut table) = (http.node().status().collections, CollectionTable::default());
+        table.restricted = collection.is_none() && !is_visible("*");
+        for spec in specs {
+            let mut row = settings(
+                spec,
+                statuses.iter().find(|one| one.name == spec.name.as_str()),
+            );
+            for index in &catalog.indexes {
+                let name = index.collection.as_str();
+                if index.field.references.as_ref() == Some(&spec.name) && is_visible(name) {
+                    row.referenced_by.push(name.to_owned());
+                }
             }
-        }
-        row.referenced_by.sort();
-        row.referenced_by.dedup();
-        let size = sizes.remove(&spec.name);
-        if size.is_some() {
-            row.open_conflicts = http.node().open_conflicts_in(&spec.name);
-        }
-        match size {
-            Some(Ok(size)) => {
-                (row.keys, row.bytes) = (Some(size.keys), Some(size.bytes));
-                row.counted_seconds_ago = size.age.map(|age| age.as_secs());
-                row.counting = size.is_counting;
+            row.referenced_by.sort();
+            row.referenced_by.dedup();
+            let size = sizes.remove(&spec.name);
+            if size.is_some() {
+                row.open_conflicts = http.node().open_conflicts_in(&spec.name);
             }
-            Some(Err(error)) => row.failure = Some(super::failure(error)),
-            None => {
-                let detail = "counts require permission to read the whole collection";
-                row.failure = Some(InspectionFailure::new(Reason::Forbidden.as_str(), detail));
+            match size {
+                Some(Ok(size)) => {
+                    (row.keys, row.bytes) = (Some(size.keys), Some(size.bytes));
+                    row.counted_seconds_ago = size.age.map(|age| age.as_secs());
+                    row.counting = size.is_counting;
+                }
+                Some(Err(error)) => row.failure = Some(super::failure(error)),
+                None => {
+                    let detail = "counts require permission to read the whole collection";
+                    row.failure = Some(InspectionFailure::new(Reason::Forbidden.as_str(), detail));
+                }
             }
+            table.collections.push(row);
         }
-        table.collections.push(row);
-    }
-    reply::json(StatusCode::OK, &table)
+        reply::json(StatusCode::OK, &table)
+    })
 }
 
 fn settings(spec: &CollectionSpec, status: Option<&CollectionStatus>) -> CollectionSummary {

@@ -8,12 +8,13 @@ use axum::extract::State;
 use axum::response::Response;
 use axum::routing::get;
 use axum::{Extension, Json, Router};
-use futures_util::future::{self, Either};
+use futures_util::future::{self, BoxFuture, Either};
 use http::{StatusCode, Uri};
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto::Builder;
 use tokio::task::JoinSet;
+use tokio_util::task::AbortOnDropHandle;
 
 use atoll_api::http::{Health, Problem, Progress, Readiness, Reason};
 
@@ -25,6 +26,8 @@ use atoll_node_http::{Refused, answer_while_starting};
 use atoll_node_region::introduction::{Introduction, PATH};
 
 const ADMIT_WITHIN: Duration = Duration::from_secs(2);
+/// During a shorter replay, clients wait instead of being rejected.
+const QUIET_REPLAY: Duration = Duration::from_secs(1);
 /// Pause after the system refused to give a connection.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
 
@@ -65,6 +68,20 @@ impl Entrances<'_> {
             }
             None => nodes.await,
         }
+    }
+
+    /// Answers probes while the log is replayed. That needs a task of its own, because apply blocks the task that calls it.
+    pub(crate) async fn answer_during<T: Send + 'static>(
+        &self,
+        replay: BoxFuture<'static, Result<T, String>>,
+    ) -> Result<T, String> {
+        let mut task = AbortOnDropHandle::new(tokio::spawn(replay));
+        let early = tokio::time::timeout(QUIET_REPLAY, &mut task).await;
+        let joined = match early {
+            Ok(joined) => joined,
+            Err(_) => self.turn_away_until(task).await,
+        };
+        joined.map_err(|error| error.to_string())?
     }
 
     /// Waits for something before this node serves, and tells who asks meanwhile that it is not ready: other regions
@@ -152,4 +169,45 @@ async fn not_ready() -> (StatusCode, Json<Readiness>) {
         writes_stopped: None,
     };
     (StatusCode::SERVICE_UNAVAILABLE, Json(readiness))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{Read as _, Write as _};
+    use std::net::TcpStream;
+
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn a_node_is_alive_and_not_ready_while_its_replay_blocks() {
+        let socket = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = socket.local_addr().unwrap();
+        let (listener, door) = (
+            Listener::Tcp(socket),
+            Door::Open {
+                takes_region_nodes: true,
+            },
+        );
+        let entrances = Entrances {
+            clients: None,
+            nodes: (&listener, &door),
+        };
+        let probe = move |path: &'static str| -> [u8; 12] {
+            let (mut stream, mut status) = (TcpStream::connect(address).unwrap(), [0_u8; 12]);
+            stream
+                .set_read_timeout(Some(Duration::from_secs(60)))
+                .unwrap();
+            let request = format!("GET {path} HTTP/1.1\r\nhost: {address}\r\n\r\n");
+            stream.write_all(request.as_bytes()).unwrap();
+            stream.read_exact(&mut status).unwrap();
+            status
+        };
+        let replay: BoxFuture<'static, Result<[[u8; 12]; 2], String>> = Box::pin(async move {
+            Ok(tokio::task::block_in_place(|| {
+                ["/healthz", "/readyz"].map(probe)
+            }))
+        });
+        let statuses = Box::pin(entrances.answer_during(replay)).await.unwrap();
+        assert_eq!(statuses, [*b"HTTP/1.1 200", *b"HTTP/1.1 503"]);
+    }
 }

@@ -8,6 +8,7 @@ mod disk;
 mod followers;
 mod http;
 mod joining;
+mod large_catalog;
 mod listeners;
 mod majority_status;
 mod nodes;
