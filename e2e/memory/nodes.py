@@ -10,8 +10,10 @@ import time
 from pathlib import Path
 
 LIMITS_MIB = {"eu": 512, "us": 512, "ap": 512, "small": 256}
-TYPES = ["Register", "Document", "Set", "Mixed", "Revisions", "Text"]
-COLLECTIONS = [{"name": name.lower(), "type": name} for name in TYPES] + [{"name": "probe", "type": "Register"}]
+TYPES = ["Register", "Document", "Set", "Map", "Mixed", "Revisions", "Text"]
+COLLECTIONS: list[dict[str, object]] = [{"name": name.lower(), "type": name} for name in TYPES]
+COLLECTIONS += [{"name": "probe", "type": "Register"}]
+COLLECTIONS += [{"name": "indexed", "type": "Document", "fields": [{"path": "/tags", "each": True}, {"path": "/text"}]}]
 # The first node gets the requests. Its region has followers, so that large writes also become Raft messages.
 NAMES = ["eu-0", "us-0", "ap-0", "small-0"]
 FOLLOWERS = ["eu-1", "eu-2"]
@@ -100,6 +102,6 @@ def configure(directory: Path, ports: dict[str, list[int]], parent_group: Path |
                       for region in LIMITS_MIB if region != node.region],
             "topology": {"type": "AllToAll", "regions": list(LIMITS_MIB)},
             "collections": COLLECTIONS,
-            "redis": {"listen": f"127.0.0.1:{node.redis_port}", "databases": ["mixed"]},
+            "redis": {"listen": f"127.0.0.1:{node.redis_port}", "databases": ["mixed"], "prefixes": {"map:": "map", "set:": "set"}},
         }))
     return nodes

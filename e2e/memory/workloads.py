@@ -7,6 +7,7 @@ Every size is divided by `shrink`.
 import itertools
 import json
 import re
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import quote
@@ -51,6 +52,8 @@ def copies(routes: Routes, archive: str) -> Workloads:
     yield "listBackups", web("GET", f"/v1/admin/backups?archive={archive}")
     yield "deleteKeys", web("DELETE", "/v1/collections/document/keys?prefix=wide&limit=10000")
     yield "restore", finished_job(*routes["restore"], {**job, "backup": "all", "collections": ["document"]})
+    yield "couch:{database} DELETE", web("DELETE", "/couch/revisions/db", also=[404])
+    yield "restore of revisions", finished_job(*routes["restore"], {**job, "name": "revisions", "backup": "all", "collections": ["revisions"]})
     yield "dropCollection", web("DELETE", routes["dropCollection"][1].replace("{collection}", "set") + "?keepDeclared=true")
 
 
@@ -74,6 +77,48 @@ def keys(shrink: int) -> Workloads:
     yield "putKey with a long array", web("PUT", f"{documents}/array", {"array": [[0]] * (MIB // 4 // shrink - 4)})
     yield "listKeys with a filter", web("GET", f"{documents}?filter={selector}&fields=array&etags=true&limit=10000")
     yield "deleteKey with a condition", web("DELETE", f"{documents}/array?if={selector}", also=[412])
+
+
+def grown(shrink: int) -> Workloads:
+    """Short requests on data that many earlier requests have written."""
+    value, many = "v" * (1_000_000 // shrink), 10_000 // shrink
+    document = "/v1/collections/document/keys/grown"
+    fields = (web("POST", "/v1/collections/map/keys/grown/ops", {"put": {str(n): value}}) for n in range(200))
+    yield "redis:hashes in a Map of 200 MB", after(fields, redis(["HSET", "map:grown", "a", 1]))
+    elements = (web("POST", "/v1/collections/set/keys/grown/ops", {"add": list(range(n * many, (n + 1) * many))}) for n in range(60))
+    yield "redis:sets in a Set of 600,000", after(elements, redis(["SADD", "set:grown", "a"]))
+    names = [f"grown{n}" for n in range(30)]
+    yield "redis:keys DEL of 240 MB of strings", after((redis(["SET", name, value * 8]) for name in names), redis(["DEL", *names]))
+    patches = (web("PATCH", document, {str(n): value}) for n in range(400))
+    yield "putKey over 400 MB", after(patches, web("PUT", document, {str(n): 1 for n in range(400)}))
+    patches = (web("PATCH", document, {f"{n}.{field}": 1 for field in range(many)}) for n in range(50))
+    yield "putKey over 500,000 fields", after(patches, web("PUT", document, {}))
+    indexed = {"tags": list(range(many // 10)), "text": value[:len(value) // 2]}
+    puts = (web("PUT", f"/v1/collections/indexed/keys/{n}", indexed) for n in range(500))
+    deletes = [{"collection": "indexed", "key": str(n), "delete": True} for n in range(500)]
+    yield "batch that deletes 250 MB of indexed values", after(puts, web("POST", "/v1/batch", {"operations": deletes}))
+    # Each Yjs client inserts one string. A region compacts 64 updates.
+    text = value[:len(value) // 5].encode()
+    updates = (b"\x01\x01" + varint(n) + b"\x00\x04\x01\x01t" + varint(len(text)) + text + b"\x00" for n in range(1, 71))
+    typing = (web("POST", "/v1/collections/text/keys/grown/ops", update, BYTES) for update in updates)
+    yield "deleteKey of a compacted text", after(typing, web("DELETE", "/v1/collections/text/keys/grown", also=[404]))
+
+
+def after(setup: Iterator[Request], request: Request) -> Request:
+    """The first client sends `setup` before the request. As with `first_few`, most other clients only read a small key."""
+    pending = [setup]
+
+    def send(node: Node) -> bool:
+        for step in pending.pop() if pending else ():
+            for _ in range(600):
+                if step(node):
+                    break
+                time.sleep(0.1)
+            else:
+                return False
+        return request(node)
+
+    return first_few(send, web("GET", "/v1/collections/probe/keys/k", also=[404]))
 
 
 def conflicting_write(region: str, shrink: int) -> Request:
