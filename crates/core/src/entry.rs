@@ -18,6 +18,7 @@ use crate::hlc::Timestamp;
 use crate::home::Declaration;
 use crate::idempotency::Idempotency;
 use crate::ids::{CollectionName, Dot, Key, RegionName, ReplicaId};
+use crate::intent::PARTS_MAX;
 use crate::level::Level;
 use crate::lifetime::{Discarded, Lifetime};
 use crate::member::MemberChange;
@@ -31,6 +32,9 @@ use crate::topology::DeclaredTopology;
 use crate::trace::TraceContext;
 use crate::version_vector::VersionVector;
 use crate::wire::SlotWrites;
+
+/// The memory of a decoded write, with its place in an index by path.
+const SETTLED_WRITE_BYTES: usize = 256;
 
 /// One committed atomic write.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -311,6 +315,23 @@ impl Entry {
         let is_left = |operation: &Operation| !operation.writes.is_empty();
         self.operations.retain(is_left);
         changed
+    }
+
+    /// About the memory that [`Entry::settle`] needs, because it decodes all writes to a repeated key. 0 for a small entry.
+    #[must_use]
+    pub fn settling_bytes(&self) -> usize {
+        let writes: usize = self.operations.iter().map(|one| one.writes.len()).sum();
+        if writes <= PARTS_MAX {
+            return 0;
+        }
+        let mut keys = BTreeMap::<(&Key, &CollectionName), (usize, usize)>::new();
+        for one in &self.operations {
+            let (operations, writes) = keys.entry((&one.key, &one.collection)).or_default();
+            *operations += 1;
+            *writes += one.writes.len();
+        }
+        let repeated = keys.into_values().filter(|(operations, _)| *operations > 1);
+        SETTLED_WRITE_BYTES * repeated.map(|(_, writes)| writes).max().unwrap_or(0)
     }
 
     fn share_context(&mut self, operations: &[usize]) -> bool {

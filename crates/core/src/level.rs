@@ -115,6 +115,8 @@ impl Level {
     pub const EXACT_LIMITS: Level = Level::TENTH;
     /// A command skips its remaining requests or remote entries once it has done much work, and the leader proposes them again.
     pub const BOUNDED_COMMANDS: Level = Level::TENTH;
+    /// A request has a memory [allowance](crate::Allowance), and Redis commands keep only the names of a Set or Map in memory.
+    pub const ALLOWANCES: Level = Level::TENTH;
     /// Login sessions are signed cookies, whose keys are stored with the users.
     pub const SIGNED_COOKIES: Level = Level::TENTH;
     /// A write can be conditional on a selector.

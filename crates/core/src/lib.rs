@@ -21,6 +21,7 @@
 //! - [`piece`]: slots that never conflict; [`revisions`]: CouchDB's databases, made of them
 
 pub mod agreement;
+mod allowance;
 pub mod apply;
 pub mod awaited;
 pub mod collection;
@@ -74,6 +75,7 @@ pub mod view;
 pub mod wire;
 mod writer;
 
+pub use allowance::Allowance;
 pub use collection::{CollectionSpec, DataType, Policy, UpdateDelete};
 pub use content::{Content, Value};
 pub use entry::{Entry, Operation, Quote, SlotWrite};

@@ -18,6 +18,9 @@ pub enum Rejection {
     /// Too many parts, or a part too long.
     #[error("{0}")]
     TooLarge(String),
+    /// The request needs at least so many bytes, which exceed its [allowance](crate::Allowance). The leader then tries a larger one.
+    #[error("applying the write needs at least {0} bytes of memory")]
+    NeedsMemory(usize),
     /// A precondition does not hold.
     #[error("{0}")]
     PreconditionFailed(String),

@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use atoll_api::http::WriteConcern;
 use atoll_client::otlp;
-use atoll_core::intent::{Action, Intent, Refusal};
+use atoll_core::intent::{Action, Intent, Refusal, Rejection};
 use atoll_core::{Dot, RegionName, VersionVector};
 use atoll_store::{Request, Written};
 
+use super::allowance::Attempts;
 use super::requeue::cancelled_prefix;
 use super::scripts::ScriptStep;
 use super::session::shown_regions;
@@ -133,7 +134,7 @@ impl Data {
     pub(super) async fn commit(&self, write: Write) -> Result<Receipt, DataError> {
         let has_homes = || self.node().catalog().has_homes_for(&write.request);
         if !has_homes() {
-            match self.commit_here(write.clone()).await {
+            match self.commit_here(&write).await {
                 // They were declared just before it in the log.
                 Err(error) if error.refusal() == Some(Refusal::NotInForce) && has_homes() => {}
                 committed => return committed,
@@ -154,7 +155,24 @@ impl Data {
     }
 
     /// Writes, once the region has what the caller has seen. A concern that can never be met is refused before.
-    pub(super) async fn commit_here(&self, write: Write) -> Result<Receipt, DataError> {
+    pub(super) async fn commit_here(&self, write: &Write) -> Result<Receipt, DataError> {
+        let mut attempts = Attempts::default();
+        loop {
+            let result = self.attempt_commit(write.clone(), &mut attempts).await;
+            match result {
+                Err(DataError::Write(WriteError::Rejected(Rejection::NeedsMemory(bytes)))) => {
+                    attempts.exceeded(bytes)
+                }
+                result => return result,
+            }
+        }
+    }
+
+    async fn attempt_commit(
+        &self,
+        write: Write,
+        attempts: &mut Attempts,
+    ) -> Result<Receipt, DataError> {
         let Write {
             mut request,
             seen,
@@ -195,6 +213,12 @@ impl Data {
         if let Some(dot) = confirms {
             return Ok(Box::pin(self.reachable_holders(dot, concern, within)).await);
         }
+        // After the locks, because a script waits for this memory while it holds its own.
+        let memory = if catalog.level >= atoll_core::Level::ALLOWANCES {
+            attempts.grant(self.memory(), &mut request).await?
+        } else {
+            None
+        };
         let written = if catalog.is_held(&request) {
             Box::pin(self.node().consensus().write_by_majority(request, within)).await?
         } else if request.is_drop() {
@@ -204,7 +228,7 @@ impl Data {
         } else {
             self.node().write(request).await?
         };
-        drop(locked_keys);
+        drop((memory, locked_keys));
         let seen_by = self.confirm(&written, concern, within).await?;
         Ok(Receipt {
             written,

@@ -76,7 +76,7 @@ impl Data {
             }
         }
         if asked.is_empty() {
-            return self.commit_here(write).await;
+            return self.commit_here(&write).await;
         }
         let noted = Noted {
             creating: &self.0.creating,
@@ -104,7 +104,7 @@ impl Data {
             Err(error) => return Err(explained(error)),
         };
         (write.seen).extend(answers.into_iter().map(|answer| answer.written.session));
-        self.commit_here(write).await
+        self.commit_here(&write).await
     }
 
     fn homes_by_field<'a>(

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | [`access`] | for whom it acts: every read and write is checked against their rights |
 //! | [`read`] | one key, or several, as they are at one instant |
-//! | [`metered`] | reserves memory for long reads |
+//! | [`metered`] | reserves memory for long reads; [`allowance`] does so for writes in apply |
 //! | [`list`] | keys in order |
 //! | [`revisions`] | CouchDB's databases; [`batch`] writes many revisions |
 //! | [`texts`] | what Yjs shares; [`yjs`] reads its updates |
@@ -35,6 +35,7 @@
 )]
 
 mod access;
+mod allowance;
 mod batch;
 mod changes;
 mod commit;

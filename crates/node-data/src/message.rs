@@ -448,6 +448,7 @@ fn encode_rejection(rejection: &Rejection) -> ErrorPb {
             numbers: vec![*operation as u64],
             ..encode_rejection(cause)
         },
+        Rejection::NeedsMemory(_) => coded("too-large", &[&rejection.to_string()], &[]),
         Rejection::NoTimeLeft => coded("no-time-left", &[], &[]),
         Rejection::Joining => coded("joining", &[], &[]),
         Rejection::Leaving => coded("leaving", &[], &[]),

@@ -7,8 +7,9 @@
 //! - A reservation that exceeds its pool excludes all other large ones, so a committed or replicated entry of any size makes progress.
 //! - A request that cannot wait borrows from a shared overflow when its pool is full, so one slow client excludes nobody.
 //! - Memory that a peer or a long job holds is [charged](MemoryBudget::charge). Nothing waits for it, but fewer large requests are admitted.
-//! - The budget decides when work runs, and whether a request is accepted. It never affects the result of apply.
+//! - The budget decides when work runs, and whether a request is accepted. Apply sees only the allowance that a request has in the log.
 
+mod allowance;
 mod plan;
 #[cfg(test)]
 mod tests;
@@ -229,6 +230,7 @@ impl MemoryBudget {
                 Pool::Scripts,
                 Pool::Reads,
                 Pool::Replication,
+                Pool::Apply,
             ];
             let reserved: usize = pools.map(|pool| self.reserved_bytes(pool)).iter().sum();
             reserved + unrecorded_bytes > self.0.plan.request_bytes_max()

@@ -100,7 +100,7 @@ pub fn reason_of_rejection(rejection: &Rejection) -> Reason {
         Rejection::UnknownCollection(_) => Reason::UnknownCollection,
         Rejection::TypeMismatch(_) => Reason::TypeMismatch,
         Rejection::InvalidValue(_) => Reason::InvalidValue,
-        Rejection::TooLarge(_) => Reason::TooLarge,
+        Rejection::TooLarge(_) | Rejection::NeedsMemory(_) => Reason::TooLarge,
         Rejection::PreconditionFailed(_) => Reason::PreconditionFailed,
         Rejection::NoTimeLeft => Reason::ClockSkew,
         Rejection::Joining => Reason::Joining,

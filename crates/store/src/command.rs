@@ -17,8 +17,8 @@ use atoll_core::resolver::Resolver;
 use atoll_core::rights::Transfer;
 use atoll_core::wire::{self, EntryFrame, pb};
 use atoll_core::{
-    CollectionName, CollectionSpec, DeclaredTopology, IdempotencyKey, Key, Level, MemberChange,
-    ReplicaId, Timestamp, TraceContext, VersionVector,
+    Allowance, CollectionName, CollectionSpec, DeclaredTopology, IdempotencyKey, Key, Level,
+    MemberChange, ReplicaId, Timestamp, TraceContext, VersionVector,
 };
 
 pub use self::upkeep::Upkeep;
@@ -131,6 +131,8 @@ pub struct Request {
     pub keeps_stock: bool,
     /// No other region confirms the clock, so a removal that finds its key expired deletes the key; from level 10 on.
     pub deletes_expired: bool,
+    /// The memory that the leader grants it in apply; from level 10 on.
+    pub allowance: Allowance,
     /// What merge functions have shown its writer, in order of the intents; from level 9 on.
     pub merged: Vec<Merged>,
 }
@@ -409,6 +411,7 @@ impl From<&Request> for RequestPb {
             is_away: request.is_away,
             keeps_stock: request.keeps_stock,
             deletes_expired: request.deletes_expired,
+            allowance_mib: request.allowance.0,
             resolver: request.resolver.clone(),
             derived: request.derived.as_deref().map(derived_to_pb),
             merged: request.merged.iter().map(Into::into).collect(),
@@ -435,6 +438,7 @@ impl TryFrom<RequestPb> for Request {
             is_away: request.is_away,
             keeps_stock: request.keeps_stock,
             deletes_expired: request.deletes_expired,
+            allowance: Allowance(request.allowance_mib),
             merged: wire::read_all(request.merged, TryInto::try_into)?,
         })
     }
@@ -558,6 +562,8 @@ struct RequestPb {
     keeps_stock: bool,
     #[prost(bool, tag = "14")]
     deletes_expired: bool,
+    #[prost(uint32, tag = "15")]
+    allowance_mib: u32,
     #[prost(message, optional, boxed, tag = "24")]
     resolver: Option<Box<Resolver>>,
 }

@@ -10,7 +10,7 @@ use atoll_core::intent::{Refusal, Rejection};
 use atoll_core::state::{BULK_DELETES_MIN, ReadState as _, SlotName, SlotPage};
 use atoll_core::types::mixed::{Draft, Fault, Keyspace, Kind, Outcome, Scope, Span, plain_string};
 use atoll_core::view::Lens;
-use atoll_core::{CollectionName, DataType, Path, Slot};
+use atoll_core::{Allowance, CollectionName, DataType, Path, Slot};
 
 use crate::engine::{Decoded, Family, Read};
 use crate::records::deferred::Deferred;
@@ -25,6 +25,7 @@ pub struct Space<'a> {
     catalog: &'a Catalog,
     failure: Cell<Option<StoreError>>,
     removed: Extent,
+    allowance: Allowance,
     deferred: OnceCell<Deferred>,
 }
 
@@ -39,6 +40,7 @@ impl<'a> Space<'a> {
     pub fn stored(read: &'a dyn Read, catalog: &'a Catalog) -> Self {
         Space {
             state: State::Stored(read),
+            allowance: Allowance::default(),
             catalog,
             failure: Cell::default(),
             removed: Extent::default(),
@@ -46,9 +48,14 @@ impl<'a> Space<'a> {
         }
     }
 
-    pub(crate) fn applying(tx: &'a Transaction<'a>, catalog: &'a Catalog) -> Self {
+    pub(crate) fn applying(
+        tx: &'a Transaction<'a>,
+        catalog: &'a Catalog,
+        allowance: Allowance,
+    ) -> Self {
         Space {
             state: State::Applying(tx),
+            allowance,
             catalog,
             failure: Cell::default(),
             removed: Extent::default(),
@@ -182,6 +189,10 @@ impl Keyspace for Space<'_> {
             .noted(decoded.map_err(StoreError::from))?
             .filter(|found| now_ms < found.until_ms)
             .map(|found| found.value))
+    }
+
+    fn allowance(&self) -> Allowance {
+        self.allowance
     }
 
     fn keeps_values(&self) -> bool {

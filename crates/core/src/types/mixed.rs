@@ -7,6 +7,7 @@ mod batch;
 mod commands;
 mod decimal;
 mod draft;
+mod effort;
 mod element;
 mod fault;
 pub mod glob;

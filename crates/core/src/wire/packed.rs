@@ -284,7 +284,9 @@ impl SlotWrites {
     }
 
     fn decode_all(&self) -> Vec<SlotWrite> {
-        self.stream().map(Cow::into_owned).collect()
+        let mut all = Vec::with_capacity(self.len());
+        all.extend(self.stream().map(Cow::into_owned));
+        all
     }
 }
 

@@ -27,7 +27,7 @@ pub enum Pool {
     Reads,
     /// Entries in transit between regions or nodes.
     Replication,
-    /// The effects of committed commands.
+    /// The effects of committed commands, and the stored data that one write holds.
     Apply,
     /// Data that can be discarded. Nothing waits for this pool.
     Caches,

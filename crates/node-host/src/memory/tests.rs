@@ -132,3 +132,46 @@ fn a_charge_holds_back_only_large_requests_until_its_bytes_are_dropped() {
     drop(slice);
     assert!(budget.admit_now(Pool::Clients, 8 * MIB).is_ok());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_larger_allowance_takes_turns_and_excludes_large_reads() {
+    let budget = limited(512);
+    assert_eq!(budget.first_allowance_bytes(), Some(48 * MIB));
+    let read = budget.admit_now(Pool::Reads, 300 * MIB).unwrap();
+    assert_eq!(
+        budget.admit_to_apply(MIB, 10).await.unwrap().bytes(),
+        36 * MIB
+    );
+    assert_eq!(
+        budget.admit_to_apply(100 * MIB, 10).await.unwrap_err(),
+        MemoryError::Busy
+    );
+    drop(read);
+
+    let granted = budget.admit_to_apply(100 * MIB, 10).await.unwrap();
+    assert_eq!(granted.bytes(), 228 * MIB);
+    assert!(budget.admit_now(Pool::Reads, 300 * MIB).is_err());
+    assert!(budget.admit_now(Pool::Reads, MIB).is_ok());
+    assert!(budget.admit_to_apply(MIB, 10).now_or_never().is_none());
+    drop(granted);
+    assert_eq!(budget.reserved_bytes(Pool::Apply), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lone_write_gets_its_allowance_unless_the_node_is_too_small() {
+    let budget = limited(512);
+    let _own = budget
+        .admit_now(Pool::Requests, write_bytes(16 * MIB))
+        .unwrap();
+    assert!(budget.admit_to_apply(336 * MIB, 16 * MIB).await.is_ok());
+    assert_eq!(
+        budget
+            .admit_to_apply(337 * MIB, 16 * MIB)
+            .await
+            .unwrap_err(),
+        MemoryError::NodeTooSmall {
+            limit_bytes: 512 * MIB,
+            needed_bytes: 576 * MIB
+        }
+    );
+}

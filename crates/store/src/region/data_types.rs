@@ -12,7 +12,7 @@ use atoll_core::state::{ReadState, SlotName};
 use atoll_core::text::Notice;
 use atoll_core::types::mixed::Batch;
 use atoll_core::view::Lens;
-use atoll_core::{DataType, Entry, Level, Operation, Timestamp};
+use atoll_core::{Allowance, DataType, Entry, Level, Operation, Timestamp};
 
 use super::{Output, Work};
 use crate::catalog::Catalog;
@@ -28,13 +28,14 @@ impl Work<'_> {
         now: Timestamp,
         intents: &'i [Intent],
         deletes_expired: bool,
+        allowance: Allowance,
         output: &mut Output,
     ) -> Result<Cow<'i, [Intent]>, Failure<StoreError>> {
         let batch =
             Batch::of(intents).map_err(|error| Failure::State(damaged("command", error).into()))?;
         match batch {
             Some(batch) if self.catalog.level >= Level::MIXED => self
-                .run_batch(now, &batch, deletes_expired, output)
+                .run_batch(now, &batch, deletes_expired, allowance, output)
                 .map(Cow::Owned),
             _ => Ok(Cow::Borrowed(intents)),
         }

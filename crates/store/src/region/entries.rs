@@ -17,7 +17,9 @@ use atoll_core::merge::Origin;
 use atoll_core::state::ReadState;
 use atoll_core::state::SlotName;
 use atoll_core::wire::{self, EntryFrame};
-use atoll_core::{Entry, Idempotency, Level, Operation, ReplicaId, SlotWrite, Timestamp, merge};
+use atoll_core::{
+    Allowance, Entry, Idempotency, Level, Operation, ReplicaId, SlotWrite, Timestamp, merge,
+};
 
 use super::fields::Writer;
 use super::{Merged, Output, Work, Written};
@@ -128,7 +130,12 @@ impl Work<'_> {
         }
         let deletes_expired =
             request.deletes_expired && self.catalog.level >= Level::EXPIRED_DELETES;
-        let mut intents = self.run_commands(now, intents, deletes_expired, output)?;
+        let allowance = if self.catalog.level >= Level::ALLOWANCES {
+            request.allowance
+        } else {
+            Allowance::default()
+        };
+        let mut intents = self.run_commands(now, intents, deletes_expired, allowance, output)?;
         self.check_stock_has_not_expired(now, &intents)?;
         self.clear_expired(now, &mut intents, deletes_expired)?;
         self.tx.catalog = Some(Arc::clone(&self.catalog));
@@ -170,6 +177,7 @@ impl Work<'_> {
                 entry.operations.push(operation);
             }
         }
+        allowance.check(entry.settling_bytes())?;
         let is_rewritten = entry.settle();
         if is_rewritten {
             self.roll_back_draft().map_err(Failure::State)?;

@@ -6,7 +6,7 @@ use atoll_core::expand::Failure;
 use atoll_core::intent::{Intent, Rejection};
 use atoll_core::state::{ReadState as _, SlotName};
 use atoll_core::types::mixed::{Batch, Keyspace as _, hidden_increments};
-use atoll_core::{Level, ReplicaId, Timestamp, sweep};
+use atoll_core::{Allowance, Level, ReplicaId, Timestamp, sweep};
 
 use super::{Output, Work};
 use crate::StoreError;
@@ -22,9 +22,10 @@ impl Work<'_> {
         now: Timestamp,
         batch: &Batch,
         deletes_expired: bool,
+        allowance: Allowance,
         output: &mut Output,
     ) -> Result<Vec<Intent>, Failure<StoreError>> {
-        let space = Space::applying(&self.tx, &self.catalog);
+        let space = Space::applying(&self.tx, &self.catalog, allowance);
         let drafted = space.draft(&batch.scope, now.millis(), |mut draft| {
             let replies = batch.run(&mut draft);
             self.spend(draft.work());

@@ -1,19 +1,18 @@
 //! Commands that run on one instant of the state, and see what those before them did. Nothing is written here.
 
-use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::rc::Rc;
 
 use bytes::Bytes;
 
+use super::effort::Effort;
 use super::element::{Element, Kind};
 use super::fault::{WRONG_TYPE, demand};
 use super::key::KeyDraft;
 use super::stored::{MixedKey, Stored};
 use super::typed::TypedKey;
 use super::{Call, Fault, Keyspace, Outcome, Reply, Scope, Span, Watched, index, position};
-use crate::extent::ENTRY_BYTES_MAX;
 use crate::intent::{Action, Intent, Refusal, Rejection};
 use crate::state::SlotName;
 use crate::{DataType, Key, Level};
@@ -34,74 +33,6 @@ pub struct Draft<'a> {
     pub uses_cached_strings: bool,
 }
 
-/// Bounds the time and memory of a draft, alike on every node.
-#[derive(Default)]
-pub(super) struct Effort {
-    spent: Cell<usize>,
-    /// The bytes of the values that the draft would write now, where the level limits them.
-    held: Option<Cell<usize>>,
-    /// Of the command at hand.
-    pub(super) has_written: Cell<bool>,
-}
-
-/// In about the bytes that they hold, or that take as long.
-impl Effort {
-    pub(super) const MAX: usize = 256 << 20;
-    /// From here on, apply reads a string again instead of keeping it.
-    const KEPT: usize = 8 << 20;
-    const ROW: usize = 32;
-    const READ: usize = 128;
-    const WRITE: usize = 512;
-    const KEY: usize = 1024;
-
-    pub(super) fn pass(&self, rows: usize) -> Outcome<()> {
-        self.spend(rows.saturating_mul(Effort::ROW))
-    }
-
-    /// What is read is held a second time in the answer.
-    pub(super) fn read(&self, bytes: usize) -> Outcome<()> {
-        self.spend(Effort::READ + 2 * bytes)
-    }
-
-    pub(super) fn write(&self, bytes: usize) -> Outcome<()> {
-        self.spend(Effort::WRITE + bytes)
-    }
-
-    /// Rejects a draft as soon as its values cannot fit into an entry.
-    pub(super) fn hold(&self, bytes: usize) -> Outcome<()> {
-        let Some(held) = &self.held else {
-            return Ok(());
-        };
-        held.set(held.get() + bytes);
-        if held.get() <= ENTRY_BYTES_MAX {
-            return Ok(());
-        }
-        Err(Rejection::TooLarge(format!(
-            "the write is larger than {ENTRY_BYTES_MAX} bytes; split it"
-        ))
-        .into())
-    }
-
-    pub(super) fn release(&self, bytes: usize) {
-        if let Some(held) = &self.held {
-            held.set(held.get().saturating_sub(bytes));
-        }
-    }
-
-    pub(super) fn spend(&self, more: usize) -> Outcome<()> {
-        self.spent.set(self.spent.get().saturating_add(more));
-        if self.spent.get() <= Effort::MAX {
-            return Ok(());
-        }
-        Err(Effort::exceeded())
-    }
-
-    pub(super) fn exceeded() -> Fault {
-        let problem = "one command, transaction or script can read at most about a million elements or 128 MiB; read in parts, with ranges or SCAN";
-        Rejection::TooLarge(problem.into()).into()
-    }
-}
-
 impl<'a> Draft<'a> {
     /// One that has done nothing yet. Keys that have expired by `now_ms` are absent.
     #[must_use]
@@ -112,10 +43,7 @@ impl<'a> Draft<'a> {
             now_ms,
             // A region can declare and read a Mixed collection before the store has reached its level.
             level: level.max(Level::MIXED),
-            effort: Rc::new(Effort {
-                held: (level >= Level::EXACT_LIMITS).then(Cell::default),
-                ..Effort::default()
-            }),
+            effort: Rc::new(Effort::new(level, space.allowance())),
             keys: BTreeMap::new(),
             drawn: 0,
             scan_prefixes: None,
@@ -171,7 +99,7 @@ impl<'a> Draft<'a> {
     /// What its commands have cost, in the unit of [`READ_WORK`](crate::extent::READ_WORK).
     #[must_use]
     pub fn work(&self) -> usize {
-        self.effort.spent.get()
+        self.effort.spent()
     }
 
     /// Whether the command that ran last has changed something.
@@ -295,13 +223,14 @@ impl<'a> Draft<'a> {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(place) => {
                 let mut key = read(self.space, place.key().clone(), &self.effort, self.now_ms)?;
-                self.effort.spend(Effort::KEY + key.held_bytes())?;
-                if self.effort.spent.get() > Effort::KEPT
+                self.effort.work(Effort::KEY + key.held_bytes())?;
+                if self.effort.spent() > Effort::KEPT
                     && key.held_bytes() > Effort::KEY
                     && !self.space.keeps_values()
                 {
                     key.release_values();
                 }
+                self.effort.keep(Effort::KEY + key.kept_bytes())?;
                 place.insert(Box::new(key))
             }
         };
@@ -384,8 +313,8 @@ fn read<'a>(
 ) -> Outcome<KeyDraft<'a>> {
     let lens = space.lens(&root.collection)?;
     let stored: Box<dyn Stored> = match lens.spec.data_type {
-        DataType::Mixed => Box::new(MixedKey::read(space, root, now_ms)?),
-        _ => Box::new(TypedKey::read(space, lens, root, now_ms)?),
+        DataType::Mixed => Box::new(MixedKey::read(space, root, effort, now_ms)?),
+        _ => Box::new(TypedKey::read(space, lens, root, effort, now_ms)?),
     };
     Ok(KeyDraft::new(stored, Rc::clone(effort), now_ms))
 }

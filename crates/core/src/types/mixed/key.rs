@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 
-use super::draft::Effort;
+use super::effort::Effort;
 use super::element::{self, Edit, Element, Kind};
 use super::stored::{Edits, Span, Stored};
 use super::{Outcome, index, numbers};
@@ -132,6 +132,10 @@ impl<'a> KeyDraft<'a> {
         self.stored.held_bytes()
     }
 
+    pub(super) fn kept_bytes(&self) -> usize {
+        self.stored.kept_bytes()
+    }
+
     pub(super) fn release_values(&mut self) {
         self.stored.release_values();
     }
@@ -235,7 +239,7 @@ impl<'a> KeyDraft<'a> {
 
     fn edit(&mut self, edit: Edit, before: Option<&Bytes>, value: Option<Bytes>) -> Outcome<()> {
         self.effort
-            .write(edit.name.len() + value.as_ref().map_or(0, Bytes::len))?;
+            .write(edit.name.len(), value.as_ref().map_or(0, Bytes::len))?;
         if !self.exists() {
             (self.expires, self.says_expiry) = (None, true);
         }

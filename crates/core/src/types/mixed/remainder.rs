@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use super::draft::Effort;
+use super::effort::Effort;
 use super::index::{Indexed, Part, Summary};
 use super::{Keyspace, Kind, Outcome, Span};
 use crate::lifetime::Outlived;
@@ -14,7 +14,7 @@ use crate::state::SlotName;
 
 pub(super) struct Remainder {
     pub(super) outlived: Outlived,
-    /// Sorted. Incomplete if `bytes` exceeds [`Effort::MAX`], which rejects the draft.
+    /// Sorted.
     rows: BTreeMap<Kind, Vec<Box<[u8]>>>,
     bytes: usize,
     digest: u64,
@@ -25,6 +25,7 @@ impl Remainder {
         space: &dyn Keyspace,
         root: &SlotName,
         outlived: Outlived,
+        effort: &Effort,
     ) -> Outcome<Remainder> {
         let (mut rows, mut digest) = (BTreeMap::<Kind, Vec<Box<[u8]>>>::new(), 0_u64);
         let mut bytes = 0_usize;
@@ -33,13 +34,17 @@ impl Remainder {
             if let Some((kind, indexed)) = Kind::of(&path).zip(Indexed::of(&path, &slot)) {
                 digest ^= indexed.digest;
                 bytes += size_of::<Bytes>() + indexed.row.len();
-                if bytes <= Effort::MAX {
+                if bytes <= Effort::MAX && effort.check_memory(bytes).is_ok() {
                     rows.entry(kind)
                         .or_default()
                         .push(Box::from(&indexed.row[..]));
                 }
             }
         })?;
+        if bytes > Effort::MAX {
+            return Err(Effort::exceeded());
+        }
+        effort.check_memory(bytes)?;
         for of_kind in rows.values_mut() {
             of_kind.sort_unstable();
             of_kind.dedup();

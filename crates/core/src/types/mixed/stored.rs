@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 use bytes::Bytes;
 use prost::Message as _;
 
+use super::effort::Effort;
 use super::element::{self, Edit, Element, Kind};
 use super::index::{self, Summary};
 use super::remainder::Remainder;
@@ -16,7 +17,7 @@ use crate::intent::{Action, Intent, Parsed, Refusal};
 use crate::state::{SlotName, SlotPage};
 use crate::types::bulk::BulkDrop;
 use crate::view::Lens;
-use crate::{CollectionName, Level, Path, Slot, SlotWrite};
+use crate::{Allowance, CollectionName, Level, Path, Slot, SlotWrite};
 
 /// One instant of a region's state. Each function fails with [`Fault::Unreadable`](super::Fault::Unreadable) when the storage does.
 pub trait Keyspace {
@@ -28,6 +29,8 @@ pub trait Keyspace {
     fn cached_string(&self, root: &SlotName, now_ms: u64) -> Outcome<Option<Bytes>>;
     /// Whether a draft may keep all values that it has read, because reading them has reserved memory. No result depends on this.
     fn keeps_values(&self) -> bool;
+    /// The memory that a draft may hold.
+    fn allowance(&self) -> Allowance;
     /// Visits the slots below a key's root or another slot, without holding them all.
     fn each_below(&self, root: &SlotName, visit: &mut dyn FnMut(Path, Slot)) -> Outcome<usize>;
     /// One page of those that follow a path.
@@ -116,6 +119,10 @@ pub(super) trait Stored {
     }
     /// Of the values that opening it has read. Call before [`Stored::release_values`].
     fn held_bytes(&self) -> usize;
+    /// The memory that it takes now.
+    fn kept_bytes(&self) -> usize {
+        self.held_bytes()
+    }
     /// Frees its string, which is read again on demand.
     fn release_values(&mut self);
     /// It may leave out what a string hides.
@@ -176,6 +183,7 @@ impl<'a> MixedKey<'a> {
     pub(super) fn read(
         space: &'a dyn Keyspace,
         root: SlotName,
+        effort: &Effort,
         now_ms: u64,
     ) -> Outcome<MixedKey<'a>> {
         let string = space.slot(&root.at(Kind::String.path(b"")))?;
@@ -197,7 +205,7 @@ impl<'a> MixedKey<'a> {
         if let Some(outlived) = key.marks.outlived(now_ms) {
             outlived.hide(&Path::root(), &mut key.marks);
             outlived.hide(&Kind::String.path(b""), &mut key.string);
-            let remainder = Remainder::read(space, &key.root, outlived)?;
+            let remainder = Remainder::read(space, &key.root, outlived, effort)?;
             key.summary = Some(remainder.summary());
             key.remainder = Some(remainder);
         }

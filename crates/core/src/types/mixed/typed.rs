@@ -1,17 +1,21 @@
 //! A Register, Counter, Set or Map as Redis' commands see it. It is read in one pass, and written by its own operations.
 
 mod directory;
+mod level_nine;
 mod members;
 mod source;
 
 use std::collections::BTreeSet;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use serde_json::json;
+use serde_json::{Value as Json, json};
 
+use self::level_nine::Rendered;
 use self::members::Members;
 use self::source::Source;
+use super::effort::Effort;
 use super::element::{self, Edit, Element, Kind};
 use super::stored::{Edits, Keyspace, Span, Stored};
 use super::{Outcome, index, names, numbers};
@@ -35,7 +39,22 @@ pub(super) struct TypedKey<'a> {
     /// Of a Register or Counter. `None` if it is absent or was released.
     string: Option<Bytes>,
     /// Of a Set or Map.
-    members: Members,
+    members: Box<dyn Listing>,
+}
+
+/// The members of a Set or Map.
+trait Listing {
+    fn length(&self) -> usize;
+    /// What they all would take as [`Element`]s.
+    fn bytes(&self) -> usize;
+    /// The memory that the listing takes.
+    fn kept_bytes(&self) -> usize;
+    fn element(&self, source: &Source<'_>, id: &Bytes) -> Outcome<Option<Element>>;
+    fn rows(&self, span: &Span) -> Vec<Bytes>;
+    /// The kind of the field that a write to this name changes.
+    fn field_kind(&self, name: &Bytes) -> Option<FieldKind>;
+    /// The elements of a Set that show as this name.
+    fn spellings(&self, name: &Bytes, level: Level) -> Vec<Json>;
 }
 
 impl<'a> TypedKey<'a> {
@@ -43,20 +62,25 @@ impl<'a> TypedKey<'a> {
         space: &'a dyn Keyspace,
         lens: Lens<'a>,
         root: SlotName,
+        effort: &Rc<Effort>,
         now_ms: u64,
     ) -> Outcome<TypedKey<'a>> {
         let kind = kind_of(lens.spec)?;
-        let (source, slot) = Source::open(space, lens, root, now_ms)?;
+        let (source, slot) = Source::open(space, lens, root, effort, now_ms)?;
         let expires = slot.expires().map(|expires| expires.at);
         let mut fingerprint = view::fingerprint(&[(Path::root(), slot.clone())]);
-        let (string, members) = if kind == Kind::String {
-            (source.string(slot), Members::default())
+        let mut string = None::<Bytes>;
+        let members: Box<dyn Listing> = if kind == Kind::String {
+            string = source.string(slot);
+            Box::<Members>::default()
+        } else if lens.level < Level::ALLOWANCES {
+            Box::new(Rendered::read(&source, kind, slot, &mut fingerprint)?)
         } else {
-            (None, Members::read(&source, &mut fingerprint)?)
+            Box::new(Members::read(&source, &mut fingerprint)?)
         };
         let mut parts = vec![index::Part::default(); kind as usize];
         parts.push(index::Part {
-            length: members.length as u64 + u64::from(string.is_some()),
+            length: members.length() as u64 + u64::from(string.is_some()),
             first: Bytes::new(),
             last: index::END,
         });
@@ -154,6 +178,10 @@ impl Stored for TypedKey<'_> {
                 .map_or(0, |value| size_of::<Element>() + value.len())
     }
 
+    fn kept_bytes(&self) -> usize {
+        self.members.kept_bytes() + self.string.as_ref().map_or(0, Bytes::len)
+    }
+
     fn release_values(&mut self) {
         self.string = None;
     }
@@ -207,7 +235,9 @@ impl Stored for TypedKey<'_> {
             .filter(|said| !(takes_default && *said == Expiry::Never));
         let mut intents = Vec::from_iter(edits.is_cleared.then_some(delete));
         for (_, edit) in &edits.elements {
-            intents.push(expiring(self.action(edit, edits.is_cleared)?, expiry));
+            let action = self.action(edit, edits.is_cleared)?;
+            self.source.effort.keep(Effort::EDIT + action.size())?;
+            intents.push(expiring(action, expiry));
         }
         Ok(intents)
     }

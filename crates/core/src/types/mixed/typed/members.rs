@@ -7,24 +7,28 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use serde_json::Value as Json;
 
+use super::Listing;
 use super::directory::{Directory, Listed, Place};
 use super::source::{Source, shown};
 use crate::types::element::{distinct, respelled};
-use crate::types::mixed::draft::Effort;
+use crate::types::mixed::effort::Effort;
 use crate::types::mixed::element::{self, Element};
 use crate::types::mixed::{Outcome, Span, index, names};
 use crate::types::{FieldKind, map};
 use crate::{DataType, Level, Path, Slot, view};
 
-/// The most elements of a set field that a command can read, from level 10 on. Rendering them needs a sort.
-const RENDERED_MAX: usize = 1 << 20;
+/// The memory of a name in a growing directory, beside its text.
+const LISTED_BYTES: usize = 32;
+/// The same for an element that is being sorted.
+const SORTED_BYTES: usize = 128;
 
 #[derive(Default)]
 pub(super) struct Members {
     directory: Directory,
     /// Empty in apply.
     values: BTreeMap<Place, Bytes>,
-    pub(super) length: usize,
+    length: usize,
+    kept_bytes: usize,
     /// Beyond [`Effort::MAX`], the directory is incomplete, and the draft is rejected.
     name_bytes: usize,
     value_bytes: usize,
@@ -53,8 +57,13 @@ impl Members {
                     current = Some(next.after(current.take()));
                 }
             } else if let Some(text) = live_element(&path, &slot, 1) {
-                members.push(&text, None);
-                if let Some(canonical) = respelled(&text, lens.level) {
+                let canonical: Option<String> = respelled(&text, lens.level);
+                members.kept_bytes += canonical
+                    .as_ref()
+                    .map_or(0, |it| 2 * (SORTED_BYTES + it.len()));
+                if members.push(source, &text, None).is_some()
+                    && let Some(canonical) = canonical
+                {
                     old_spellings.entry(canonical).or_default().push(text);
                 }
             }
@@ -62,70 +71,18 @@ impl Members {
         })?;
         members.push_field(source, current);
         if members.name_bytes <= Effort::MAX {
+            source.effort.check_memory(members.kept_bytes)?;
             members.finish(source, &hidden_spellings(source, old_spellings)?)?;
         }
         Ok(members)
     }
 
-    /// What all members would take as [`Element`]s.
-    pub(super) fn bytes(&self) -> usize {
-        self.name_bytes + self.value_bytes
-    }
-
-    pub(super) fn element(&self, source: &Source<'_>, id: &Bytes) -> Outcome<Option<Element>> {
-        let Some(listed) = self.aliases(id).pop() else {
-            return Ok(None);
-        };
-        Ok(Some(Element {
-            name: self.name(listed),
-            value: self.value(source, listed)?,
-        }))
-    }
-
-    pub(super) fn rows(&self, span: &Span) -> Vec<Bytes> {
-        let (mut groups, mut rows) = (self.directory.groups(span), BTreeSet::<Bytes>::new());
-        while rows.len() < span.count {
-            let next = if span.is_backward {
-                groups.next_back()
-            } else {
-                groups.next()
-            };
-            let Some(group) = next else {
-                break;
-            };
-            let found = group
-                .iter()
-                .map(|one| index::row(element::Kind::Set, &self.name(*one), b""));
-            rows.extend(found.filter(|row| span.from <= *row && *row < span.to));
-        }
-        span.among(&rows)
-    }
-
-    /// The kind of the field that a write to this name changes.
-    pub(super) fn field_kind(&self, name: &Bytes) -> Option<FieldKind> {
-        let text = names::text(name).into_owned();
-        self.aliases(&element::id(name))
-            .into_iter()
-            .find(|one| self.directory.text(*one) == text)?
-            .field
-    }
-
-    /// The elements of a Set that show as this name.
-    pub(super) fn spellings(&self, name: &Bytes, level: Level) -> Vec<Json> {
-        let texts = self
-            .aliases(&element::id(name))
-            .into_iter()
-            .map(|one| self.directory.text(one).to_owned());
-        distinct(texts, level)
-            .iter()
-            .filter_map(|text| serde_json::from_str::<Json>(text).ok())
-            .collect()
-    }
-
-    fn push(&mut self, text: &str, field: Option<FieldKind>) -> Option<Place> {
+    /// `None` if the draft will be rejected. Counting continues, so that the rejection names all the memory.
+    fn push(&mut self, source: &Source<'_>, text: &str, field: Option<FieldKind>) -> Option<Place> {
         let name = name_of(text, field);
         self.name_bytes += size_of::<Element>() + name.len();
-        if self.name_bytes > Effort::MAX {
+        self.kept_bytes += LISTED_BYTES + text.len();
+        if self.name_bytes > Effort::MAX || source.effort.check_memory(self.kept_bytes).is_err() {
             return None;
         }
         let place = self
@@ -148,7 +105,7 @@ impl Members {
             return;
         };
         self.value_bytes += bytes;
-        let place = self.push(&name, Some(kind));
+        let place = self.push(source, &name, Some(kind));
         if source.space.keeps_values() && self.bytes() <= Effort::MAX {
             self.values.extend(place.zip(value));
         }
@@ -203,6 +160,68 @@ impl Members {
             FieldKind::Counter => Ok(sum(&source.slot(path)?)),
             FieldKind::Set => render_set(source, &path),
         }
+    }
+}
+
+impl Listing for Members {
+    fn length(&self) -> usize {
+        self.length
+    }
+
+    fn kept_bytes(&self) -> usize {
+        self.kept_bytes
+    }
+
+    fn bytes(&self) -> usize {
+        self.name_bytes + self.value_bytes
+    }
+
+    fn element(&self, source: &Source<'_>, id: &Bytes) -> Outcome<Option<Element>> {
+        let Some(listed) = self.aliases(id).pop() else {
+            return Ok(None);
+        };
+        Ok(Some(Element {
+            name: self.name(listed),
+            value: self.value(source, listed)?,
+        }))
+    }
+
+    fn rows(&self, span: &Span) -> Vec<Bytes> {
+        let (mut groups, mut rows) = (self.directory.groups(span), BTreeSet::<Bytes>::new());
+        while rows.len() < span.count {
+            let next = if span.is_backward {
+                groups.next_back()
+            } else {
+                groups.next()
+            };
+            let Some(group) = next else {
+                break;
+            };
+            let found = group
+                .iter()
+                .map(|one| index::row(element::Kind::Set, &self.name(*one), b""));
+            rows.extend(found.filter(|row| span.from <= *row && *row < span.to));
+        }
+        span.among(&rows)
+    }
+
+    fn field_kind(&self, name: &Bytes) -> Option<FieldKind> {
+        let text = names::text(name).into_owned();
+        self.aliases(&element::id(name))
+            .into_iter()
+            .find(|one| self.directory.text(*one) == text)?
+            .field
+    }
+
+    fn spellings(&self, name: &Bytes, level: Level) -> Vec<Json> {
+        let texts = self
+            .aliases(&element::id(name))
+            .into_iter()
+            .map(|one| self.directory.text(one).to_owned());
+        distinct(texts, level)
+            .iter()
+            .filter_map(|text| serde_json::from_str::<Json>(text).ok())
+            .collect()
     }
 }
 
@@ -284,19 +303,24 @@ fn hidden_spellings(
 /// A Map's set field as a JSON array.
 fn render_set(source: &Source<'_>, field: &Path) -> Outcome<Bytes> {
     let level = source.lens().level;
-    let (mut texts, mut bytes, mut fits) = (Vec::<String>::new(), 0_usize, true);
+    let (mut texts, mut bytes, mut count) = (Vec::<String>::new(), 0_usize, 0_usize);
+    let check =
+        |bytes: usize, count: usize| source.effort.check_memory(2 * bytes + count * SORTED_BYTES);
+    // The draft counts a value once with its key, and twice when it is read.
+    let bytes_max = Effort::MAX / 3;
     source.each_below(field, &mut |path, slot| {
-        if fits && let Some(text) = live_element(&path, &slot, 3) {
+        if let Some(text) = live_element(&path, &slot, 3) {
             bytes += text.len();
-            texts.push(text);
-            // The draft counts a value once with its key, and twice when it is read.
-            fits = 3 * bytes <= Effort::MAX
-                && (texts.len() <= RENDERED_MAX || level < Level::EXACT_LIMITS);
+            count += 1;
+            if bytes <= bytes_max && check(bytes, count).is_ok() {
+                texts.push(text);
+            }
         }
     })?;
-    if !fits {
+    if bytes > bytes_max {
         return Err(Effort::exceeded());
     }
+    check(bytes, count)?;
     let mut array = Vec::<u8>::with_capacity(bytes + texts.len() + 2);
     array.push(b'[');
     for text in distinct(texts.into_iter(), level) {

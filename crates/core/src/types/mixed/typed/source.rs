@@ -1,10 +1,13 @@
 //! Reads the slots of a typed key as Redis sees them: without siblings, and without an outlived part.
 
+use std::rc::Rc;
+
 use bytes::Bytes;
 use serde_json::Value as Json;
 
 use crate::lifetime::Outlived;
 use crate::state::SlotName;
+use crate::types::mixed::effort::Effort;
 use crate::types::mixed::{Keyspace, Outcome, names};
 use crate::view::{self, Answer, Lens};
 use crate::{CollectionSpec, Content, Path, Policy, Slot, UpdateDelete, types};
@@ -12,6 +15,7 @@ use crate::{CollectionSpec, Content, Path, Policy, Slot, UpdateDelete, types};
 pub(super) struct Source<'a> {
     pub(super) space: &'a dyn Keyspace,
     pub(super) root: SlotName,
+    pub(super) effort: Rc<Effort>,
     declared: Lens<'a>,
     spec: CollectionSpec,
     outlived: Option<Outlived>,
@@ -23,6 +27,7 @@ impl<'a> Source<'a> {
         space: &'a dyn Keyspace,
         declared: Lens<'a>,
         root: SlotName,
+        effort: &Rc<Effort>,
         now_ms: u64,
     ) -> Outcome<(Source<'a>, Slot)> {
         let mut spec: CollectionSpec = declared.spec.clone();
@@ -36,6 +41,7 @@ impl<'a> Source<'a> {
         let source = Source {
             space,
             root,
+            effort: Rc::clone(effort),
             declared,
             spec,
             outlived: slot.outlived(now_ms),

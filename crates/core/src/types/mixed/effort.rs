@@ -1,0 +1,122 @@
+//! Bounds the time and memory of a draft, alike on every node. Work has a fixed limit, and memory has the request's [`Allowance`].
+
+use std::cell::Cell;
+
+use super::{Fault, Outcome};
+use crate::extent::ENTRY_BYTES_MAX;
+use crate::intent::Rejection;
+use crate::{Allowance, Level};
+
+#[derive(Default)]
+pub(super) struct Effort {
+    spent: Cell<usize>,
+    /// The bytes of the values that the draft would write now, where the level limits them.
+    held: Option<Cell<usize>>,
+    allowance: Allowance,
+    /// The memory that lasts as long as the draft, beside `held`.
+    kept: Cell<usize>,
+    /// The memory that the current command frees when it ends.
+    transient: Cell<usize>,
+    /// Of the command at hand.
+    pub(super) has_written: Cell<bool>,
+}
+
+/// In about the bytes that they hold, or that take as long.
+impl Effort {
+    pub(super) const MAX: usize = 256 << 20;
+    /// From here on, apply reads a string again instead of keeping it.
+    pub(super) const KEPT: usize = 8 << 20;
+    const ROW: usize = 32;
+    const READ: usize = 128;
+    const WRITE: usize = 512;
+    pub(super) const KEY: usize = 1024;
+    /// The memory of an edit, or of an intent, beside its name and value.
+    pub(super) const EDIT: usize = 320;
+
+    pub(super) fn new(level: Level, allowance: Allowance) -> Effort {
+        Effort {
+            held: (level >= Level::EXACT_LIMITS).then(Cell::default),
+            allowance,
+            ..Effort::default()
+        }
+    }
+
+    pub(super) fn spent(&self) -> usize {
+        self.spent.get()
+    }
+
+    pub(super) fn pass(&self, rows: usize) -> Outcome<()> {
+        self.spend(rows.saturating_mul(Effort::ROW))
+    }
+
+    /// What is read is held a second time in the answer.
+    pub(super) fn read(&self, bytes: usize) -> Outcome<()> {
+        self.spend(Effort::READ + 2 * bytes)
+    }
+
+    pub(super) fn write(&self, name_bytes: usize, value_bytes: usize) -> Outcome<()> {
+        self.work(Effort::WRITE + name_bytes + value_bytes)?;
+        self.keep(Effort::EDIT + name_bytes)
+    }
+
+    /// Rejects a draft as soon as its values cannot fit into an entry.
+    pub(super) fn hold(&self, bytes: usize) -> Outcome<()> {
+        let Some(held) = &self.held else {
+            return Ok(());
+        };
+        held.set(held.get() + bytes);
+        if held.get() <= ENTRY_BYTES_MAX {
+            return self.check_memory(0);
+        }
+        Err(Rejection::TooLarge(format!(
+            "the write is larger than {ENTRY_BYTES_MAX} bytes; split it"
+        ))
+        .into())
+    }
+
+    pub(super) fn release(&self, bytes: usize) {
+        if let Some(held) = &self.held {
+            held.set(held.get().saturating_sub(bytes));
+        }
+    }
+
+    /// Counts work, and as much memory until the command ends.
+    pub(super) fn spend(&self, more: usize) -> Outcome<()> {
+        self.work(more)?;
+        self.transient.set(self.transient.get() + more);
+        self.check_memory(0)
+    }
+
+    /// Counts memory until the draft ends.
+    pub(super) fn keep(&self, bytes: usize) -> Outcome<()> {
+        self.kept.set(self.kept.get() + bytes);
+        self.check_memory(0)
+    }
+
+    /// Of what the command has read, only its encoded reply remains.
+    pub(super) fn end_command(&self, reply_bytes: usize) -> Outcome<()> {
+        self.transient.set(0);
+        self.keep(reply_bytes)
+    }
+
+    /// Checks that the allowance has room for `more` bytes.
+    pub(super) fn check_memory(&self, more: usize) -> Outcome<()> {
+        let held: usize = self.held.as_ref().map_or(0, Cell::get);
+        self.allowance
+            .check(self.kept.get() + held + self.transient.get() + more)
+            .map_err(Fault::Refused)
+    }
+
+    pub(super) fn work(&self, more: usize) -> Outcome<()> {
+        self.spent.set(self.spent.get().saturating_add(more));
+        if self.spent.get() <= Effort::MAX {
+            return Ok(());
+        }
+        Err(Effort::exceeded())
+    }
+
+    pub(super) fn exceeded() -> Fault {
+        let problem = "one command, transaction or script can read at most about a million elements or 128 MiB; read in parts, with ranges or SCAN";
+        Rejection::TooLarge(problem.into()).into()
+    }
+}

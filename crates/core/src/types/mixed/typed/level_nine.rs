@@ -1,0 +1,116 @@
+//! The members of a Set or Map below level 10: the whole key is rendered as JSON, and parsed again.
+//!
+//! Nodes of version 0.3.0 apply the same commands, so no result or size here may change.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use serde_json::Value as Json;
+
+use super::Listing;
+use super::source::Source;
+use crate::types::mixed::element::{self, Element, Kind};
+use crate::types::mixed::{Outcome, Span, index, names};
+use crate::types::{self, FieldKind};
+use crate::view::{self, Answer};
+use crate::{Level, Path, Slot, Value};
+
+#[derive(Default)]
+pub(super) struct Rendered {
+    /// By id.
+    elements: BTreeMap<Bytes, Element>,
+    rows: BTreeSet<Bytes>,
+    /// A Set's elements by what they show: `1` and `"1"` are one member.
+    spellings: BTreeMap<Bytes, Vec<Json>>,
+    fields: BTreeMap<String, FieldKind>,
+}
+
+impl Rendered {
+    /// Also sets the `fingerprint` of the whole key.
+    pub(super) fn read(
+        source: &Source<'_>,
+        kind: Kind,
+        root: Slot,
+        fingerprint: &mut u128,
+    ) -> Outcome<Rendered> {
+        let (mut slots, lens) = (vec![(Path::root(), root)], source.lens());
+        source.each_below(&Path::root(), &mut |path, slot| slots.push((path, slot)))?;
+        *fingerprint = view::fingerprint(&slots);
+        let mut rendered = Rendered {
+            fields: types::field_kinds(&lens, &slots),
+            ..Rendered::default()
+        };
+        if let Answer::One(value) = types::answer(&lens, &slots) {
+            drop(slots);
+            rendered.parse(kind, value);
+        }
+        Ok(rendered)
+    }
+
+    fn parse(&mut self, kind: Kind, value: Value) {
+        match serde_json::from_slice::<Json>(&value.data) {
+            Ok(Json::Array(members)) => {
+                for member in members {
+                    self.insert(kind, shown(&member), Bytes::new());
+                    self.spellings
+                        .entry(shown(&member))
+                        .or_default()
+                        .push(member);
+                }
+            }
+            Ok(Json::Object(fields)) => {
+                for (name, value) in fields {
+                    self.insert(kind, names::bytes(&name), shown(&value));
+                }
+            }
+            // The slots of another collection type need not render as JSON.
+            _ => self.insert(kind, Bytes::new(), value.data),
+        }
+    }
+
+    fn insert(&mut self, kind: Kind, name: Bytes, value: Bytes) {
+        let id = element::id(&name);
+        self.rows.insert(index::row(kind, &name, &value));
+        self.elements.insert(id, Element { name, value });
+    }
+}
+
+impl Listing for Rendered {
+    fn length(&self) -> usize {
+        self.rows.len()
+    }
+
+    fn bytes(&self) -> usize {
+        self.elements
+            .values()
+            .map(|one| size_of::<Element>() + one.name.len() + one.value.len())
+            .sum()
+    }
+
+    fn kept_bytes(&self) -> usize {
+        self.bytes()
+    }
+
+    fn element(&self, _: &Source<'_>, id: &Bytes) -> Outcome<Option<Element>> {
+        Ok(self.elements.get(id).cloned())
+    }
+
+    fn rows(&self, span: &Span) -> Vec<Bytes> {
+        span.among(&self.rows)
+    }
+
+    fn field_kind(&self, name: &Bytes) -> Option<FieldKind> {
+        self.fields.get(&*names::text(name)).copied()
+    }
+
+    fn spellings(&self, name: &Bytes, _: Level) -> Vec<Json> {
+        self.spellings.get(name).cloned().unwrap_or_default()
+    }
+}
+
+/// Strings lose their quotes.
+fn shown(value: &Json) -> Bytes {
+    value
+        .as_str()
+        .map_or_else(|| value.to_string().into(), names::bytes)
+}

@@ -1,0 +1,62 @@
+//! The memory that a leader grants a write in apply. See docs/develop/apply-memory.md.
+//!
+//! Apply runs one write at a time, so all writes share the first allowance, and those that need more take turns.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::{COMMAND_BYTES_MAX, MemoryBudget, MemoryError, Pool, Reservation, WAIT, write_bytes};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// A write has already reserved up to this multiple of its logged size. Very short Redis arguments come closest.
+const RESERVED_PER_BYTE: usize = 128;
+
+impl MemoryBudget {
+    /// What any write may hold without a reservation: the part of apply's pool that decoded slots leave. `None` without a limit.
+    pub fn first_allowance_bytes(&self) -> Option<usize> {
+        self.plan()
+            .limit_bytes
+            .map(|_| self.capacity(Pool::Apply) / 4 * 3)
+    }
+
+    /// Reserves at least `bytes` beyond the first allowance, and more if that is free, since apply stops counting at the allowance.
+    ///
+    /// # Errors
+    /// If the node is too small, or other work holds the memory for longer than [`WAIT`].
+    pub async fn admit_to_apply(
+        &self,
+        bytes: usize,
+        request_bytes: usize,
+    ) -> Result<Reservation, MemoryError> {
+        self.check(Pool::Apply, bytes)?;
+        let (deadline, wanted) = (
+            Instant::now() + WAIT,
+            bytes + 2 * self.capacity(Pool::Apply),
+        );
+        // The turn has no deadline, like a place in the proposer's queue. It keeps new large requests out while others finish.
+        let mut reservation = self.reserve(Pool::Apply, wanted).await;
+        loop {
+            let spare = self.spare_bytes(request_bytes);
+            if spare >= bytes {
+                reservation.record(wanted.min(spare));
+                return Ok(reservation);
+            }
+            if Instant::now() >= deadline {
+                return Err(self.reject(Pool::Apply, MemoryError::Busy));
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// What other work leaves to a write. Waiting for its own reservations would never end.
+    fn spare_bytes(&self, request_bytes: usize) -> usize {
+        let reserved =
+            |pools: &[Pool]| -> usize { pools.iter().map(|pool| self.reserved_bytes(*pool)).sum() };
+        let own = (RESERVED_PER_BYTE * request_bytes)
+            .min(COMMAND_BYTES_MAX + write_bytes(COMMAND_BYTES_MAX));
+        let others = reserved(&[Pool::Clients, Pool::Requests, Pool::Scripts]).saturating_sub(own)
+            + reserved(&[Pool::Reads, Pool::Replication]);
+        self.plan().request_bytes_max().saturating_sub(others)
+    }
+}
