@@ -258,7 +258,9 @@ pub(crate) fn keep_staying<S: ReadState>(
             .any(|write| is_at_root(write.as_ref()))
         && (state.slot(&operation.slot(&Path::root()))?.expires()).is_some()
     {
-        (operation.writes).insert(0, SlotWrite::Mark { path: Path::root() });
+        operation
+            .writes
+            .surround(Some(SlotWrite::Mark { path: Path::root() }), Vec::new());
         operation.merging.lifetime = (level >= Level::LIFETIMES).then_some(Lifetime::UNRECORDED);
     }
     Ok(())

@@ -82,16 +82,16 @@ pub fn add_ancestors<S: ReadState>(
         .context
         .clone()
         .unwrap_or_else(|| entry.dependencies.clone());
-    for i in 0..operation.writes.len() {
-        let at = operation.slot(operation.writes[i].path());
+    let with_ancestors = |mut write: SlotWrite| -> Result<[SlotWrite; 1], Failure<S::Error>> {
+        let at = operation.slot(write.path());
         let SlotWrite::Assign {
             content: Content::Value(_),
             creates,
             keeps,
             ..
-        } = &mut operation.writes[i]
+        } = &mut write
         else {
-            continue;
+            return Ok([write]);
         };
         let is_new = *creates && operation.context.is_none();
         let slot = match is_new {
@@ -121,7 +121,10 @@ pub fn add_ancestors<S: ReadState>(
         if slot.held_bytes() > 2 * keeps.bytes() {
             keeps.detach();
         }
-    }
+        Ok([write])
+    };
+    let writes = operation.writes.flat_map(with_ancestors)?;
+    operation.writes = writes;
     Ok(())
 }
 

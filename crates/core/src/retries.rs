@@ -26,6 +26,12 @@ use crate::provenance::Keeps;
 use crate::slot::{Slot, Version};
 use crate::state::{ReadState, SlotName};
 
+/// Entries with twins that are read at once.
+const PAGE_ENTRIES: usize = 256;
+
+/// An entry and its twins.
+pub type Twinned = (Dot, Vec<Twin>);
+
 /// Cancels what one twin wrote to a slot.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Retraction {
@@ -66,8 +72,8 @@ pub trait TwinState: ReadState {
     /// The twins of an entry.
     fn twins(&self, dot: Dot) -> Result<Vec<Twin>, Self::Error>;
 
-    /// The entries of one origin that have twins, starting at `from`.
-    fn twins_from(&self, from: Dot) -> Result<Vec<(Dot, Vec<Twin>)>, Self::Error>;
+    /// The first `count` entries of one origin that have twins, starting at `from`.
+    fn twins_page(&self, from: Dot, count: usize) -> Result<Vec<Twinned>, Self::Error>;
 
     /// Reads an entry. Twins leave the log early only if a region is evicted.
     fn read_entry<T>(
@@ -185,6 +191,34 @@ pub(crate) fn visible<'a>(
     let has_unretracted = versions.clone().any(|v| v.provenance.retracted.is_none());
     let shown = (!has_unretracted).then_some(Retracted::Replaced);
     versions.filter(move |v| [shown, Some(Retracted::Kept)].contains(&v.provenance.retracted))
+}
+
+/// Visits the entries with twins from `first` up to the sequence number `last`, until `visit` returns `false`.
+fn each_twinned<S: TwinState>(
+    state: &S,
+    mut first: Dot,
+    last: u64,
+    mut visit: impl FnMut(Dot, &[Twin]) -> Result<bool, S::Error>,
+) -> Result<(), S::Error> {
+    if first.seq == last {
+        let twins = state.twins(first)?;
+        if !twins.is_empty() {
+            visit(first, &twins)?;
+        }
+        return Ok(());
+    }
+    loop {
+        let page = state.twins_page(first, PAGE_ENTRIES)?;
+        for (dot, twins) in &page {
+            if dot.seq > last || !visit(*dot, twins)? {
+                return Ok(());
+            }
+            first.seq = dot.seq + 1;
+        }
+        if page.len() < PAGE_ENTRIES {
+            return Ok(());
+        }
+    }
 }
 
 fn is_on(operation: &Operation, at: &SlotName) -> bool {

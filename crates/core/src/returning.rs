@@ -91,7 +91,6 @@ pub fn carry<S: ReadState>(
         }
     };
     for operation in &mut entry.operations {
-        let was_packed = operation.writes.packed_bytes().is_some();
         let seen = operation.context.as_ref().unwrap_or(&old.dependencies);
         operation.context = Some(without_forks(seen, forks, entry.dot).meet(&entry.dependencies));
         if renames_births {
@@ -100,41 +99,39 @@ pub fn carry<S: ReadState>(
         // An earlier carrier's discounts are decided again, for the twins that this store has.
         operation.merging.is_discounted = false;
         let root = operation.slot(&Path::root());
-        operation.writes = operation
-            .writes
-            .filter_map::<S::Error>(|mut write: SlotWrite| {
-                if matches!(write, SlotWrite::Retract { .. }) {
-                    return Ok(None);
-                }
-                if renames_births && let SlotWrite::Assign { births, .. } = &mut write {
-                    *births = births.iter().map(renamed).collect();
-                }
-                let at = root.at(write.path().clone());
-                if has_counter_gc {
-                    gc::adapt_carried(state, &at, origin, &mut write)?;
-                }
-                if let SlotWrite::Reset { floors, .. } = &mut write
-                    && floors
-                        .extract_if(.., |f| is_forked(Dot::new(f.replica, f.position.seq)))
-                        .count()
-                        > 0
-                {
-                    floors.extend(
-                        state
-                            .slot(&at)?
-                            .counter
-                            .floors()
-                            .into_iter()
-                            .filter(|f| f.replica == me),
-                    );
-                }
-                Ok(Some(write))
-            })?;
+        operation.writes =
+            operation
+                .writes
+                .flat_map::<Option<SlotWrite>, S::Error>(|mut write: SlotWrite| {
+                    if matches!(write, SlotWrite::Retract { .. }) {
+                        return Ok(None);
+                    }
+                    if renames_births && let SlotWrite::Assign { births, .. } = &mut write {
+                        *births = births.iter().map(renamed).collect();
+                    }
+                    let at = root.at(write.path().clone());
+                    if has_counter_gc {
+                        gc::adapt_carried(state, &at, origin, &mut write)?;
+                    }
+                    if let SlotWrite::Reset { floors, .. } = &mut write
+                        && floors
+                            .extract_if(.., |f| is_forked(Dot::new(f.replica, f.position.seq)))
+                            .count()
+                            > 0
+                    {
+                        floors.extend(
+                            state
+                                .slot(&at)?
+                                .counter
+                                .floors()
+                                .into_iter()
+                                .filter(|f| f.replica == me),
+                        );
+                    }
+                    Ok(Some(write))
+                })?;
         if entry.level >= Level::EXPIRY_EVERYWHERE {
             expiry::keep_staying(state, operation, level)?;
-        }
-        if was_packed {
-            operation.writes.pack();
         }
     }
     entry
@@ -211,10 +208,14 @@ pub fn tombstones<S: ReadState>(state: &S, old: &Entry) -> Result<Vec<Operation>
             }
         }
         if !writes.is_empty() {
+            let mut writes = crate::wire::SlotWrites::from(writes);
+            if operation.writes.packed_bytes().is_some() {
+                writes.pack();
+            }
             operations.push(Operation {
                 context: None,
                 expires: None,
-                writes: writes.into(),
+                writes,
                 ..operation.clone()
             });
         }

@@ -61,27 +61,29 @@ pub fn restart_sums<S: ReadState>(
     if operation.additions() == 0 {
         return Ok(());
     }
-    let mut writes = Vec::with_capacity(operation.writes.len());
-    for write in operation.writes.stream() {
-        if let SlotWrite::Add { path, .. } = &*write {
-            let counter = state.slot(&operation.slot(path))?.counter;
-            let own = counter
-                .contributions
-                .iter()
-                .find(|sum| sum.replica == dot.replica);
-            if let Some(sum) =
-                own.filter(|sum| sum.position <= sum.floor && sum.floor.seq < dot.seq)
-            {
-                writes.push(SlotWrite::Collect {
-                    path: path.clone(),
-                    sums: VersionVector::from_iter([(sum.replica, sum.floor.seq)]),
-                    resets: VersionVector::new(),
-                });
+    let writes = operation
+        .writes
+        .flat_map::<_, S::Error>(|write: SlotWrite| {
+            let mut collect = None::<SlotWrite>;
+            if let SlotWrite::Add { path, .. } = &write {
+                let counter = state.slot(&operation.slot(path))?.counter;
+                let own = counter
+                    .contributions
+                    .iter()
+                    .find(|sum| sum.replica == dot.replica);
+                if let Some(sum) =
+                    own.filter(|sum| sum.position <= sum.floor && sum.floor.seq < dot.seq)
+                {
+                    collect = Some(SlotWrite::Collect {
+                        path: path.clone(),
+                        sums: VersionVector::from_iter([(sum.replica, sum.floor.seq)]),
+                        resets: VersionVector::new(),
+                    });
+                }
             }
-        }
-        writes.push(write.into_owned());
-    }
-    operation.writes = writes.into();
+            Ok(collect.into_iter().chain([write]))
+        })?;
+    operation.writes = writes;
     Ok(())
 }
 

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::{Retraction, Twin, TwinState, shares_key, writes_to};
+use super::{Retraction, Twin, TwinState, each_twinned, shares_key, writes_to};
 use crate::counter::{Contribution, Counter, Discount, Floor, Position};
 use crate::entry::{Entry, IndexedEntry, Operation, SlotWrite};
 use crate::hlc::Timestamp;
@@ -110,17 +110,18 @@ pub(super) fn retractions<S: TwinState>(
         .iter()
         .filter(|sum| sum.position > sum.floor)
     {
-        let mut reset = Vec::new();
-        let candidates = match only {
-            Some(dot) if dot.replica == sum.replica => vec![(dot, state.twins(dot)?)],
-            Some(_) => continue,
-            None => state.twins_from(Dot::new(sum.replica, sum.floor.seq))?,
-        };
-        for (dot, twins) in candidates {
-            if dot.seq <= sum.position.seq {
-                reset.extend(reset_through_twins(state, at, counter, dot, &twins)?);
+        let mut reset = Vec::<Discount>::new();
+        let (first, last) = match only {
+            Some(dot) if dot.replica == sum.replica && dot.seq <= sum.position.seq => {
+                (dot, dot.seq)
             }
-        }
+            Some(_) => continue,
+            None => (Dot::new(sum.replica, sum.floor.seq), sum.position.seq),
+        };
+        each_twinned(state, first, last, |dot, twins| {
+            reset.extend(reset_through_twins(state, at, counter, dot, twins)?);
+            Ok(true)
+        })?;
         reset.retain(|one| one.position > sum.floor);
         let floor = floor_after(counter, sum, &reset);
         reset.retain(|one| floor.is_some() || (!one.is_zero() && !counter.discounts.contains(one)));
@@ -199,14 +200,13 @@ fn sets_cross<S: TwinState>(
     let Some(seen) = state.read_entry(dot, context_of_set)?.flatten() else {
         return Ok(false);
     };
-    for (other, twins) in state.twins_from(from)? {
-        if twins.iter().any(|twin| seen.covers(twin.dot))
-            && state.read_entry(other, context_of_set)?.flatten().is_some()
-        {
-            return Ok(true);
-        }
-    }
-    Ok(false)
+    let mut crosses = false;
+    each_twinned(state, from, u64::MAX, |other, twins| {
+        crosses = twins.iter().any(|twin| seen.covers(twin.dot))
+            && state.read_entry(other, context_of_set)?.flatten().is_some();
+        Ok(!crosses)
+    })?;
+    Ok(crosses)
 }
 
 /// Resets an origin that has added nothing else, so that a deleted counter is absent instead of zero.

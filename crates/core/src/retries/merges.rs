@@ -5,7 +5,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{Retraction, Twin, TwinState, shares_key, writes_to};
+use bytes::Bytes;
+
+use super::{Retraction, Twin, TwinState, each_twinned, shares_key, writes_to};
 use crate::content::Content;
 use crate::entry::{IndexedEntry, SlotWrite};
 use crate::ids::Dot;
@@ -40,17 +42,23 @@ pub(super) fn retractions<S: TwinState>(
         .saturating_sub(history.copies.bytes())
         .min(*room_bytes / versions.len());
     let mut found = Copies::default();
-    for (dot, twins) in candidates(state, &history)? {
+    let mut add_copies = |dot: Dot, twins: &[Twin]| -> Result<bool, S::Error> {
         if known.contains(&dot) && twins.iter().all(|twin| known.contains(&twin.dot)) {
-            continue;
+            return Ok(true);
         }
-        let mut copies = copies_of(state, at, dot, &twins)?;
+        let mut copies = copies_of(state, at, dot, twins)?;
         copies.0.retain(|one| !known.contains(&one.dot));
         if let Some(rest) = free_bytes.checked_sub(copies.bytes()) {
             free_bytes = rest;
             known.extend(copies.0.iter().map(|one| one.dot));
             found.merge(&copies);
         }
+        Ok(true)
+    };
+    // Only the changes that some versions lack can count twice.
+    for change in history.unshared() {
+        let first = Dot::new(change.dot.replica, change.first);
+        each_twinned(state, first, change.dot.seq, &mut add_copies)?;
     }
     if found.0.is_empty() {
         return Ok(Vec::new());
@@ -61,28 +69,6 @@ pub(super) fn retractions<S: TwinState>(
         .iter()
         .map(|one| Retraction::Changes(one.dot, Arc::clone(&found)).write(at))
         .collect())
-}
-
-/// The entries with twins that may be among the changes which only some versions include.
-fn candidates<S: TwinState>(
-    state: &S,
-    history: &History,
-) -> Result<Vec<(Dot, Vec<Twin>)>, S::Error> {
-    let mut all = Vec::new();
-    for change in history.unshared() {
-        if change.first == change.dot.seq {
-            all.push((change.dot, state.twins(change.dot)?));
-        } else {
-            let later = state.twins_from(Dot::new(change.dot.replica, change.first))?;
-            all.extend(
-                later
-                    .into_iter()
-                    .take_while(|(dot, _)| dot.seq <= change.dot.seq),
-            );
-        }
-    }
-    all.retain(|(_, twins)| !twins.is_empty());
-    Ok(all)
 }
 
 /// The changes of an entry and its twins. Empty unless several of them wrote the slot.
@@ -129,12 +115,13 @@ fn change_of<S: TwinState>(state: &S, entry: &IndexedEntry, at: &SlotName) -> Op
             return None;
         }
         let from = changes.from.as_ref().filter(|value| value.media.is_none());
+        // Slices would keep each whole entry in memory.
         Some(CopiedChange {
             request: changes.request?,
-            to: to.data.clone(),
+            to: Bytes::copy_from_slice(&to.data),
             dot: entry.version_dot(),
             time: entry.time,
-            from: from.map(|value| value.data.clone()),
+            from: from.map(|value| Bytes::copy_from_slice(&value.data)),
         })
     })
 }

@@ -112,20 +112,44 @@ impl SlotWrites {
         Some((Cow::Owned(write), bytes.len() - rest.len()))
     }
 
-    /// Replaces or removes each write. Packed writes stay packed.
-    pub(crate) fn filter_map<E>(
+    /// Replaces each write with any number of writes. Packed writes stay packed.
+    pub(crate) fn flat_map<I: IntoIterator<Item = SlotWrite>, E>(
         &self,
-        mut change: impl FnMut(SlotWrite) -> Result<Option<SlotWrite>, E>,
+        mut change: impl FnMut(SlotWrite) -> Result<I, E>,
     ) -> Result<SlotWrites, E> {
         let (mut changed, mut encoded) = (SlotWrites::default(), EncodedWrites::default());
+        if self.packed.is_none() {
+            changed.decoded.reserve_exact(self.len());
+        }
         for write in self.stream() {
-            match change(write.into_owned())? {
-                Some(kept) if self.packed.is_some() => encoded.push(&kept),
-                kept => changed.decoded.extend(kept),
+            for kept in change(write.into_owned())? {
+                if self.packed.is_some() {
+                    encoded.push(&kept);
+                } else {
+                    changed.decoded.push(kept);
+                }
             }
         }
         changed.insert_after_first(encoded);
         Ok(changed)
+    }
+
+    /// Adds writes at both ends. Packed writes stay packed.
+    pub fn surround(&mut self, before: Option<SlotWrite>, after: Vec<SlotWrite>) {
+        let own = std::mem::take(self);
+        let all = before
+            .into_iter()
+            .chain(own.stream().map(Cow::into_owned))
+            .chain(after);
+        if own.packed.is_none() {
+            self.decoded.extend(all);
+            return;
+        }
+        let mut encoded = EncodedWrites::default();
+        for write in all {
+            encoded.push(&write);
+        }
+        self.insert_after_first(encoded);
     }
 
     /// The writes other than assignments and marks. Most large operations have none, and then nothing is decoded.
@@ -442,5 +466,26 @@ mod tests {
 
         entry.operations[0].writes.pack();
         assert!(encode_entry(&entry) == frame);
+    }
+
+    #[test]
+    fn packed_writes_stay_packed_when_writes_are_added() {
+        let mark = |n: u8| SlotWrite::Mark {
+            path: Path::root().child(&[n]),
+        };
+        let expected: super::SlotWrites = (0..40_u8).map(|n| mark(n / 2)).collect();
+        for is_packed in [false, true] {
+            let mut writes: super::SlotWrites = (1..19_u8).map(mark).collect();
+            if is_packed {
+                writes.pack();
+            }
+            writes.surround(Some(mark(0)), vec![mark(19)]);
+            let doubled = writes
+                .flat_map(|write| Ok::<_, ()>([write.clone(), write]))
+                .unwrap();
+            assert_eq!(doubled, expected);
+            assert_eq!((doubled.len(), doubled.last()), (40, expected.last()));
+            assert_eq!(doubled.packed_bytes().is_some(), is_packed);
+        }
     }
 }

@@ -105,6 +105,8 @@ impl Work<'_> {
         }
         let damaged = std::mem::take(&mut draft.tx.damage().keys);
         self.group.damaged.extend(damaged);
+        // Its effects can fill apply's pool, and the proposal copies its entries.
+        drop(draft);
         round.last += frames.len() as u64;
         let first = frames.first().cloned();
         Ok(Outcome::Proposed(Box::new(Proposed {

@@ -458,8 +458,9 @@ impl Work<'_> {
         self.tx.keep_values(quotes)
     }
 
-    /// Moves the group's entries out of memory if they are large. The last one stays, so that the group still reports progress.
+    /// Moves the group's entries and idempotency records out of memory if they are large. The last entry stays, so that the group still reports progress.
     pub(super) fn spill_entries(&mut self) -> Result<(), StoreError> {
+        self.tx.release_keys()?;
         let arrivals = &mut self.group.arrivals;
         if self.entry_bytes <= self.region.limits.entry_bytes
             || self.drafts_as.is_some()

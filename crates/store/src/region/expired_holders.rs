@@ -13,6 +13,7 @@ use atoll_core::{Entry, Level, expiry};
 use super::Work;
 use super::fields::{Watched, Writer};
 use crate::error::StoreError;
+use crate::records::index::Index;
 
 /// The most keys that one write deletes.
 const KEYS_MAX: usize = 10_000;
@@ -60,8 +61,12 @@ impl Work<'_> {
         now_ms: u64,
     ) -> Result<BTreeMap<SlotName, u64>, StoreError> {
         let mut expired = BTreeMap::new();
-        for one in watched {
-            let (index, values) = self.contested(one)?;
+        let all: &[Index] = &self.catalog.indexes;
+        let pairs = watched
+            .iter()
+            .flat_map(|one| one.indexes(all).map(move |index| (one, index)));
+        for (one, index) in pairs {
+            let values = self.contested(one, index)?;
             if !self.catalog.agreement.holds(&index.collection) {
                 continue;
             }

@@ -17,14 +17,14 @@ use atoll_core::view::Lens;
 use atoll_core::{CollectionName, Key, Slot, Timestamp};
 use atoll_core::{Level, Path, expiry, types};
 
-use super::{NewConflict, Resolution, Work};
+use super::{ConflictCounts, NewConflict, Resolution, Work};
 use crate::error::StoreError;
 use crate::records::index::Index;
 use crate::transaction::{Parked, Review};
 
 /// A key that an entry writes, as one index saw it before.
 pub(super) struct Watched {
-    /// Its place in the catalog.
+    /// Its place in the catalog. A target has that of the first index that refers to it, and stands for all of them.
     index: usize,
     key: Key,
     /// The last operation on it.
@@ -36,6 +36,21 @@ enum Before {
     Holder(Parked),
     /// The key as a reference has it, and its root.
     Target(Scalar, Box<Slot>),
+}
+
+impl Watched {
+    /// The indexes that it concerns, among all of the catalog.
+    pub(super) fn indexes<'c>(
+        &self,
+        all: &'c [Index],
+    ) -> impl Iterator<Item = &'c Index> + use<'c> {
+        let rest: &'c [Index] = match self.before {
+            Before::Holder(_) => &all[self.index..=self.index],
+            Before::Target(..) => &all[self.index..],
+        };
+        rest.iter()
+            .filter(move |index| index.field.references == rest[0].field.references)
+    }
 }
 
 /// Whose entry it is.
@@ -70,6 +85,7 @@ impl Work<'_> {
             .collect();
         let mut used_bytes = 0;
         for ((collection, key), operation) in keys {
+            let first_referrer = indexes.iter().position(|index| refers(index, collection));
             for (place, index) in indexes.iter().enumerate() {
                 let mut watch = |before| {
                     watched.push(Watched {
@@ -83,7 +99,7 @@ impl Work<'_> {
                     let held = index.held(&self.tx, key)?;
                     watch(Before::Holder(self.tx.park(held, &mut used_bytes)?));
                 }
-                if refers(index, collection)
+                if first_referrer == Some(place)
                     && let Some(value) = Scalar::new(key.as_str().into())
                 {
                     let root = self.tx.target(index, &value)?;
@@ -133,24 +149,29 @@ impl Work<'_> {
                 }
             }
         }
-        let mut reviews = Vec::new();
+        // A rollback does not restore the counts.
+        let mut counts_before = None::<ConflictCounts>;
         for (one, constraint, parked) in changed {
-            let (index, held) = (&catalog.indexes[one.index], self.tx.parked(&parked)?);
+            let held = self.tx.parked(&parked)?;
             let value: &Scalar = &held[0].0;
-            let mut review = self.tx.review(index, constraint, value)?;
-            if let Writer::Client(now_ms) = writer
-                && let Some(rejection) = self.refusal(one, constraint, value, &review, now_ms)?
-            {
-                return Ok(Some(rejection));
+            for index in one.indexes(&catalog.indexes) {
+                let review = self.tx.review(index, constraint, value)?;
+                if let Writer::Client(now_ms) = writer {
+                    if let Some(rejection) =
+                        self.refusal(one, index, constraint, value, &review, now_ms)?
+                    {
+                        if let Some(counts) = counts_before {
+                            self.group.conflicts = counts;
+                        }
+                        return Ok(Some(rejection));
+                    }
+                    if review.was != review.is && counts_before.is_none() {
+                        counts_before = Some(self.group.conflicts.clone());
+                    }
+                }
+                self.count(index, constraint, &review, time);
+                self.tx.release_memory()?;
             }
-            if review.was.is_some() != review.is.is_some() {
-                review.holders = Vec::new();
-                reviews.push((index, constraint, review));
-            }
-            self.tx.release_memory()?;
-        }
-        for (index, constraint, review) in reviews {
-            self.count(index, constraint, &review, time);
         }
         Ok(None)
     }
@@ -171,8 +192,12 @@ impl Work<'_> {
     }
 
     /// The values that no other key may hold after a write: its unique values, or a reference to the key that it deleted.
-    pub(super) fn contested(&self, one: &Watched) -> Result<(&Index, Vec<Scalar>), StoreError> {
-        let (index, mut values) = (&self.catalog.indexes[one.index], Vec::new());
+    pub(super) fn contested(
+        &self,
+        one: &Watched,
+        index: &Index,
+    ) -> Result<Vec<Scalar>, StoreError> {
+        let mut values = Vec::new();
         match &one.before {
             Before::Holder(_) if index.field.is_unique => {
                 let held = index.held(&self.tx, &one.key)?.into_iter();
@@ -187,7 +212,7 @@ impl Work<'_> {
                 values.extend(missing.map(|_| value.clone()));
             }
         }
-        Ok((index, values))
+        Ok(values)
     }
 
     /// Tells those who watch of a constraint that broke or was mended.
@@ -221,13 +246,13 @@ impl Work<'_> {
     fn refusal(
         &self,
         one: &Watched,
+        index: &Index,
         constraint: Constraint,
         value: &Scalar,
         review: &Review,
         now_ms: u64,
     ) -> Result<Option<Rejection>, StoreError> {
         let reject = |refusal: Refusal, detail: String| refusal.of(Some(one.operation), detail);
-        let index = &self.catalog.indexes[one.index];
         let declared = self
             .catalog
             .collections

@@ -135,17 +135,19 @@ impl Work<'_> {
         let mut of_key =
             operations.filter(|one| one.collection == missing.collection && one.key == missing.key);
         Ok(of_key.all(|one| {
-            matches!(
-                &one.writes[..],
-                [SlotWrite::Assign {
-                    content: Content::Value(_),
-                    ..
-                }]
-            ) && one
-                .context
-                .as_ref()
-                .unwrap_or(&old.dependencies)
-                .covers_all(&swept)
+            one.writes.len() == 1
+                && matches!(
+                    one.writes.first(),
+                    Some(SlotWrite::Assign {
+                        content: Content::Value(_),
+                        ..
+                    })
+                )
+                && one
+                    .context
+                    .as_ref()
+                    .unwrap_or(&old.dependencies)
+                    .covers_all(&swept)
         }))
     }
 

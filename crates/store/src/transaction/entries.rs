@@ -31,6 +31,8 @@ pub(super) struct Entries {
     read_bytes: usize,
     pinned: BTreeMap<Dot, Box<IndexedEntry>>,
     pinned_bytes: usize,
+    /// Follows apply's pool, and counts within [`FEW_BYTES_MAX`] and [`PINNED_BYTES_MAX`].
+    pub(super) pinned_bytes_max: usize,
     /// How often each large entry was decoded.
     decodes: BTreeMap<Dot, usize>,
 }
@@ -86,7 +88,8 @@ impl Entries {
             }
             if decodes >= DECODES_TO_PIN
                 && self.pinned.len() < PINNED_MAX
-                && self.pinned_bytes + bytes <= PINNED_BYTES_MAX
+                && self.pinned_bytes + bytes
+                    <= self.pinned_bytes_max.clamp(FEW_BYTES_MAX, PINNED_BYTES_MAX)
             {
                 self.pinned_bytes += bytes;
                 self.pinned.insert(dot, Box::new(entry));

@@ -7,7 +7,7 @@ use atoll_core::awaited::Awaited;
 use atoll_core::idempotency::{Application, Applications};
 use atoll_core::{Dot, Entry, IdempotencyKey, Level, MemberState, Timestamp, VersionVector, apply};
 
-use super::Transaction;
+use super::{ITEM_BYTES, Transaction};
 use crate::catalog::Catalog;
 use crate::engine::{Batch, Direction, Family, Read};
 use crate::error::StoreError;
@@ -19,7 +19,13 @@ pub(crate) const KEYS_A_CALL: usize = 4096;
 
 /// The keys that a group looked at.
 #[derive(Default)]
-pub(super) struct Keys(HashMap<IdempotencyKey, CachedKey>);
+pub(super) struct Keys {
+    cached: HashMap<IdempotencyKey, CachedKey>,
+    /// The memory of the additions that restores and escrow writes have recorded. The rest of a record is small.
+    bytes: usize,
+    /// By how much the released keys have grown the number of remembered entries.
+    released_growth: i64,
+}
 
 struct CachedKey {
     stored: Applications,
@@ -69,13 +75,29 @@ impl Transaction<'_> {
         &mut self,
         key: &IdempotencyKey,
     ) -> Result<&mut Applications, StoreError> {
-        if !self.keys.0.contains_key(key) {
+        if !self.keys.cached.contains_key(key) {
             let stored = self.stored_applications(key)?;
+            for application in &stored.0 {
+                self.keys.count_memory(application);
+            }
             let now = stored.clone();
-            self.keys.0.insert(key.clone(), CachedKey { stored, now });
+            self.keys
+                .cached
+                .insert(key.clone(), CachedKey { stored, now });
         }
-        let cached = self.keys.0.get_mut(key);
+        let cached = self.keys.cached.get_mut(key);
         Ok(&mut cached.expect("it is there by now").now)
+    }
+
+    /// Moves the keys into the overlay if they are large, as the end of a group would store them. Only between two entries.
+    pub(crate) fn release_keys(&mut self) -> Result<(), StoreError> {
+        if self.keys.bytes <= self.decoded_bytes_max / 2 {
+            return Ok(());
+        }
+        let (growth, mut batch) = (self.key_growth(), Batch::new());
+        std::mem::take(&mut self.keys).into_batch(&mut batch);
+        self.keys.released_growth = growth;
+        self.write_encoded(batch)
     }
 
     /// A copy of [`Transaction::applications`].
@@ -83,7 +105,7 @@ impl Transaction<'_> {
         &self,
         key: &IdempotencyKey,
     ) -> Result<Applications, StoreError> {
-        match self.keys.0.get(key) {
+        match self.keys.cached.get(key) {
             Some(cached) => Ok(cached.now.clone()),
             None => self.stored_applications(key),
         }
@@ -164,6 +186,7 @@ impl Transaction<'_> {
                 }
                 _ => self.forget_key(&key, dot)?,
             }
+            self.release_keys()?;
         }
         Ok(())
     }
@@ -174,6 +197,7 @@ impl Transaction<'_> {
             let (_, dot) = idempotency::decode_time_key(&record)?;
             self.forget_key(&idempotency::decode_named(&named)?, dot)?;
             self.set_record(record, None);
+            self.release_keys()?;
         }
         Ok(())
     }
@@ -197,7 +221,7 @@ impl Transaction<'_> {
         stays: &dyn Fn(usize, Timestamp) -> bool,
     ) -> Result<Vec<Remembered>, StoreError> {
         let mut oldest: Vec<Remembered> = Vec::new();
-        for (key, cached) in &self.keys.0 {
+        for (key, cached) in &self.keys.cached {
             let fresh = unpinned(&cached.now).filter(|a| !holds(&cached.stored, a.dot));
             oldest.extend(fresh.map(|a| (a.time, a.dot, key.clone())));
         }
@@ -208,7 +232,7 @@ impl Transaction<'_> {
                 return Ok(ControlFlow::Break(()));
             }
             let key = idempotency::decode_named(value)?;
-            let cached = self.keys.0.get(&key);
+            let cached = self.keys.cached.get(&key);
             if cached.is_none_or(|cached| holds(&cached.now, dot)) {
                 oldest.push((time, dot, key));
                 stored += 1;
@@ -237,16 +261,23 @@ impl Transaction<'_> {
     /// By how much the number of remembered entries grew.
     pub(crate) fn key_growth(&self) -> i64 {
         let length = |all: &Applications| i64::try_from(unpinned(all).count()).unwrap_or(i64::MAX);
-        let keys = self.keys.0.values();
+        let keys = self.keys.cached.values();
         keys.map(|cached| length(&cached.now) - length(&cached.stored))
-            .sum()
+            .sum::<i64>()
+            + self.keys.released_growth
     }
 }
 
 impl Keys {
+    pub(super) fn count_memory(&mut self, application: &Application) {
+        for (at, _) in &application.stock {
+            self.bytes += ITEM_BYTES + at.key.as_bytes().len() + at.path.as_bytes().len();
+        }
+    }
+
     /// Writes what changed into `batch`.
     pub(super) fn into_batch(self, batch: &mut Batch) {
-        let mut changed: Vec<_> = self.0.into_iter().collect();
+        let mut changed: Vec<_> = self.cached.into_iter().collect();
         changed.retain(|(_, cached)| cached.now != cached.stored);
         for (key, CachedKey { stored, now }) in changed {
             let place = idempotency::key(&key);
@@ -273,4 +304,59 @@ fn holds(applications: &Applications, dot: Dot) -> bool {
 /// The entries that are listed by age.
 fn unpinned(applications: &Applications) -> impl Iterator<Item = &Application> {
     applications.0.iter().filter(|a| !a.is_pinned)
+}
+
+#[cfg(test)]
+mod tests {
+    use atoll_core::retries::Generation;
+    use atoll_core::state::SlotName;
+    use atoll_core::{Idempotency, Path, ReplicaId, SlotWrite};
+
+    use super::*;
+    use crate::engine::MemoryEngine;
+    use crate::transaction::Limits;
+
+    #[test]
+    fn the_records_of_many_restores_are_written_and_forgotten_in_bounded_memory() {
+        let (engine, mut vector) = (MemoryEngine::default(), VersionVector::new());
+        let mut tx = Transaction::new(&engine, 0);
+        tx.limit(Limits::of(64 << 10), Some(&engine));
+        let root = SlotName::root(&"c".parse().unwrap(), &"k".parse().unwrap());
+        let name = |n: u64| IdempotencyKey::new(bytes::Bytes::from(format!("restore{n}"))).unwrap();
+        let add = |field: u8| SlotWrite::Add {
+            path: Path::root().child(&[field]),
+            delta: 1,
+            fraction: Default::default(),
+        };
+        for n in 1..=30_u64 {
+            let mut entry = Entry::next(
+                ReplicaId(1),
+                &vector,
+                Timestamp(0),
+                Timestamp::from_millis(n),
+                Level::NEWEST,
+            );
+            entry
+                .operations
+                .push(root.operation((0..10_u8).map(add).collect()));
+            entry.idempotency = Some(Idempotency {
+                key: name(n),
+                request: Generation::first(false).request(),
+                count: None,
+                next: None,
+            });
+            tx.admit(&entry, true, |_| false).unwrap();
+            tx.release_keys().unwrap();
+            vector.raise(entry.dot);
+            assert!(tx.keys.cached.len() <= 2);
+        }
+        assert_eq!(tx.key_growth(), 30);
+
+        tx.forget_keys(Timestamp(0), 5, 0, &vector, Retention::Unstable)
+            .unwrap();
+        assert!(tx.keys.cached.len() <= 2);
+        assert_eq!(tx.key_growth(), 5);
+        let additions = [25, 26].map(|n| tx.read_applications(&name(n)).unwrap().0[0].stock.len());
+        assert_eq!(additions, [0, 10]);
+    }
 }

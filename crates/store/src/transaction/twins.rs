@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use atoll_core::entry::IndexedEntry;
 use atoll_core::extent::READ_WORK;
 use atoll_core::idempotency::Application;
-use atoll_core::retries::{self, Addition, Generation, Retraction, Twin, TwinState};
+use atoll_core::retries::{self, Addition, Generation, Retraction, Twin, TwinState, Twinned};
 use atoll_core::state::{ReadState, SlotName, WriteState};
 use atoll_core::text::{self, Notice};
 use atoll_core::{
@@ -137,7 +137,7 @@ impl Transaction<'_> {
             let root = operation.slot(&Path::root());
             operation.merging.is_discounted = lost_keys.contains(&root);
             if let Some(writes) = retractions.remove(&root) {
-                operation.writes.extend(writes);
+                operation.writes.surround(None, writes);
             }
         }
         Ok(())
@@ -214,6 +214,7 @@ impl Transaction<'_> {
         } else if new.counts && entry.operations.iter().any(|one| is_stock(&one.collection)) {
             new.stock = retries::additions_in(self, entry, |one| is_stock(&one.collection));
         }
+        self.keys.count_memory(&new);
         let (own, mut found) = (new.as_twin(), Vec::new());
         let known = self.applications(&named.key)?;
         for other in &mut known.0 {
@@ -307,10 +308,10 @@ impl TwinState for Transaction<'_> {
         Ok(record.map(twins::decode).transpose()?.unwrap_or_default())
     }
 
-    fn twins_from(&self, from: Dot) -> Result<Vec<(Dot, Vec<Twin>)>, StoreError> {
+    fn twins_page(&self, from: Dot, count: usize) -> Result<Vec<Twinned>, StoreError> {
         let mut all = Vec::new();
         for (rest, record) in
-            self.records_from(&twins::prefix(from.replica), &twins::key(from), usize::MAX)?
+            self.records_from(&twins::prefix(from.replica), &twins::key(from), count)?
         {
             all.push((
                 Dot::new(from.replica, twins::decode_seq(&rest)?),
