@@ -204,3 +204,46 @@ impl FromIterator<Dot> for Births {
         Births(births)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+
+    use super::*;
+    use crate::{Content, Slot, Version};
+
+    #[test]
+    fn detached_ancestors_and_forgotten_values_free_their_record() {
+        let record = Bytes::from(vec![b'1'; 100]);
+        let (dot, time) = (Dot::new(ReplicaId(1), 1), Timestamp(1));
+        let value = || Value::json(record.slice(..3));
+        let keeps = || {
+            Keeps::Ancestors(Arc::new(vec![Ancestor {
+                dot,
+                time,
+                value: value(),
+            }]))
+        };
+        let mut detached = keeps();
+        assert!(!record.is_unique());
+        detached.detach();
+        assert!(record.is_unique());
+        assert_eq!(detached, keeps());
+
+        let mut slot = Slot::default();
+        slot.insert(Version {
+            dot,
+            time,
+            content: Content::Value(value()),
+            creates: true,
+            provenance: Provenance {
+                keeps: keeps(),
+                ..Provenance::default()
+            },
+            conflict: Default::default(),
+        });
+        slot.inline_history = record.slice(5..);
+        slot.forget_values();
+        assert!(record.is_unique() && slot.has_live_sibling());
+    }
+}

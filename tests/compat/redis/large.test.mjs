@@ -67,3 +67,17 @@ test("a large hash is absent right after DEL, and none of its fields returns", a
   assert.equal(await redis("hset h f999 new"), 1);
   assert.deepEqual(await store.call("GET", "eu", "/v1/collections/cache/keys/h"), { hash: { f999: "new" } });
 });
+
+test("a short write gets the memory that its stored data needs, or an error that names it", async (t) => {
+  process.env.ATOLL_MEMORY_LIMIT = "160Mi";
+  const store = await nodes().finally(() => delete process.env.ATOLL_MEMORY_LIMIT);
+  t.after(() => store.stop());
+  const redis = await store.client();
+  await until("the store has feature level 10", async () => (await redis("xadd level 1-1 a b")) === "1-1");
+  assert.equal(await redis("setrange a 999999 x"), 1_000_000);
+  const combine = async (/** @type {number} */ sources) => (await redis.pipeline(["multi", "incr runs", `bitop or b${" a".repeat(sources)}`, "exec"])).at(-1);
+  // Each source counts 3 MB. The first allowance is 10 MiB, and the largest is 76 MiB.
+  assert.deepEqual(await combine(8), [1, 1_000_000]);
+  assert.match(await combine(60), /needs a node with at least \d+ MiB of memory/);
+  assert.equal(await redis("get runs"), "1");
+});

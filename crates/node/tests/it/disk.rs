@@ -6,14 +6,15 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use atoll_core::Value;
 use atoll_core::intent::Action;
+use atoll_core::{Level, Value};
 use atoll_node::{Node, NodeConfig, Running, Surroundings, WriteError};
 use atoll_store::Written;
 use atoll_store::engine::MemoryEngine;
+use atoll_store::records::deferred;
 use atoll_testkit::Port;
 
-use crate::support::request;
+use crate::support::{request, until};
 
 const PATIENCE: Duration = Duration::from_secs(20);
 
@@ -26,7 +27,7 @@ async fn start(
     let text = format!(
         "store: {{name: shop, id: 00000000000000aa}}\nregion: {region}\nlisten: {at}\ndata: /nowhere\n\
          peers: [{{region: {name}, endpoint: \"http://{address}\"}}]\n\
-         topology: {{type: AllToAll, regions: [eu, us]}}\ncollections: [{{name: pages, type: Register}}]\n"
+         topology: {{type: AllToAll, regions: [eu, us]}}\ncollections: [{{name: pages, type: Register}}, {{name: carts, type: Map}}]\n"
     );
     let engine = Arc::new(MemoryEngine::new());
     let surroundings = Surroundings {
@@ -90,4 +91,46 @@ async fn a_node_whose_log_cannot_be_written_has_failed_and_does_not_know_what_be
     let why = tokio::time::timeout(PATIENCE, eu.failed()).await.unwrap();
     assert!(why.contains("it is broken"), "{why}");
     assert!(!eu.node().readiness().ready);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_deferred_delete_pauses_while_the_reserve_is_used_up() {
+    let ports = [Port::take(), Port::take()];
+    let [at_eu, at_us] = ports.each_ref().map(|port| port.address);
+    let (eu, disk) = start("eu", at_eu, ("us", at_us)).await;
+    let (us, _) = start("us", at_us, ("eu", at_eu)).await;
+    let node: &Node = eu.node();
+    until("the store has the newest level", async || {
+        node.catalog().level == Level::NEWEST
+    })
+    .await;
+    let fields = Vec::from_iter((0..9000).map(|n| format!(r#""f{n}": 1"#))).join(",");
+    let fill = Action::Ops(format!(r#"{{"put": {{{fields}}}}}"#).into());
+    node.write(request("carts", "k", fill)).await.unwrap();
+
+    disk.set_reserve_bytes(1 << 20);
+    disk.set_free_bytes(0);
+    until("the disk is full", async || {
+        node.raft().full_disk().is_some()
+    })
+    .await;
+    // As if it had been admitted just before.
+    let delete = request("carts", "k", Action::Delete);
+    node.raft().proposer.write(delete).await.unwrap();
+    until("the task reports the disk", async || {
+        let chores = node.status_with_chores().chores;
+        chores
+            .iter()
+            .any(|one| one.name == "finish-deletes" && one.last_error.is_some())
+    })
+    .await;
+    assert!(deferred::exist(&*disk).unwrap());
+
+    disk.set_free_bytes(u64::MAX);
+    until("the delete is finished", async || {
+        !deferred::exist(&*disk).unwrap()
+    })
+    .await;
+    eu.stop().await;
+    us.stop().await;
 }

@@ -64,6 +64,11 @@ impl MemoryEngine {
         self.write().free_bytes = free_bytes;
     }
 
+    /// Sets the reserve that a full disk reports. With the default of one byte, deletes are still accepted.
+    pub fn set_reserve_bytes(&self, reserve_bytes: u64) {
+        self.write().reserve_bytes = reserve_bytes;
+    }
+
     /// From here on the Raft log cannot be written any more, and everything else can.
     pub fn break_log(&self) {
         self.write().is_log_broken = true;
@@ -197,11 +202,12 @@ impl Engine for MemoryEngine {
     }
 
     fn writable(&self) -> Result<(), EngineError> {
-        match self.read().free_bytes {
+        let inner = self.read();
+        match inner.free_bytes {
             0 => Err(EngineError::DiskFull {
                 directory: PathBuf::from("memory"),
                 free_bytes: 0,
-                reserve_bytes: 1,
+                reserve_bytes: inner.reserve_bytes,
             }),
             _ => Ok(()),
         }
@@ -218,6 +224,7 @@ struct Inner {
     synced: usize,
     unflushed_bytes: u64,
     free_bytes: u64,
+    reserve_bytes: u64,
     is_log_broken: bool,
 }
 
@@ -230,6 +237,7 @@ impl Default for Inner {
             synced: 0,
             unflushed_bytes: 0,
             free_bytes: u64::MAX,
+            reserve_bytes: 1,
             is_log_broken: false,
         }
     }

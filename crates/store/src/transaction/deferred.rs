@@ -197,3 +197,38 @@ impl Transaction<'_> {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use atoll_core::{Entry, Level, ReplicaId, SlotWrite, Timestamp, VersionVector};
+
+    use super::*;
+    use crate::engine::{Engine as _, MemoryEngine};
+    use crate::transaction::Limits;
+
+    #[test]
+    fn a_slice_leaves_no_decoded_slot_that_could_move_the_end_of_a_page() {
+        let root = SlotName::root(&"c".parse().unwrap(), &"k".parse().unwrap());
+        let field = root.at(Path::root().child(b"f"));
+        let mut slice = Entry::next(
+            ReplicaId(1),
+            &VersionVector::new(),
+            Timestamp(0),
+            Timestamp(1),
+            Level::NEWEST,
+        );
+        slice.operations.push(root.operation(vec![SlotWrite::Mark {
+            path: field.path.clone(),
+        }]));
+        let (engine, mut batch) = (MemoryEngine::default(), Batch::new());
+        let key = deferred::slice_key(&slot_key::encode(&field));
+        batch.put(Family::Meta, &key, &wire::encode_entry(&slice));
+        engine.commit(&batch).unwrap();
+
+        let mut tx = Transaction::new(&engine, 0);
+        tx.limit(Limits::DEFAULT, Some(&engine));
+        assert!(!tx.apply_next_slice(&slot_key::encode(&root)).unwrap());
+        assert_eq!(tx.slots.borrow().bytes(), 0);
+        assert!(tx.slot(&field).unwrap().has_live_sibling());
+    }
+}

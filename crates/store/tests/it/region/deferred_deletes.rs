@@ -1,6 +1,8 @@
 //! A delete that is applied in slices looks like one that is applied at once, at every moment.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 
@@ -14,10 +16,11 @@ use atoll_store::engine::Family;
 use atoll_store::mixed::Space;
 use atoll_store::query::{self, PageBounds};
 use atoll_store::records::deferred;
-use atoll_store::{Command, Outcome, Upkeep, compare, kinds};
+use atoll_store::{Command, Outcome, Region, Upkeep, compare, kinds};
 
 use super::bulk_deletes::{change, transaction};
 use super::commands::{at, intent, key, name, provided, put, request};
+use super::counting::Counting;
 use super::engines::{Kind, Seat, identity};
 use super::large::{expire, map_fields, numbers, redis, regions_with, stabilize};
 use super::recovery::ALL;
@@ -259,6 +262,28 @@ fn a_drop_discards_the_slices() {
                 .any(|(_, key, _)| key.starts_with(b"deferred/"))
         );
     }
+}
+
+#[test]
+fn the_first_write_after_a_restart_does_not_look_for_slices() {
+    let engine = Arc::new(Counting::default());
+    Region::form(&*engine, &identity(0)).unwrap();
+    let mut region = Region::open(engine.clone()).unwrap().unwrap();
+    for command in &with_hash().commands[0] {
+        region
+            .apply(std::slice::from_ref(command), Bytes::new())
+            .unwrap();
+    }
+    region.reload().unwrap();
+    let [first, second] = ["set a 1", "set b 1"].map(|line| {
+        let (now, requests) = (at(2), vec![request(&redis(line))]);
+        engine.reads.store(0, Ordering::Relaxed);
+        region
+            .apply(&[Command::Write { now, requests }], Bytes::new())
+            .unwrap();
+        engine.reads.load(Ordering::Relaxed)
+    });
+    assert_eq!(first, second);
 }
 
 fn deferring(count: usize, policy: UpdateDelete, threshold: usize) -> Regions {

@@ -216,6 +216,63 @@ fn indexes_and_constraints_are_the_same_with_any_memory() {
     assert!(seat.state() == before);
 }
 
+#[test]
+fn every_field_that_refers_to_a_key_protects_it() {
+    let mut regions = regions_with(1, Level::NEWEST, UpdateDelete::UpdateWins);
+    let [targets, mut holders] = ["d", "h"].map(|one| {
+        spec(
+            one,
+            DataType::Document,
+            Policy::LastWriterWins,
+            UpdateDelete::UpdateWins,
+        )
+    });
+    for (pointer, target) in [("/a", "d"), ("/b", "h"), ("/c", "d")] {
+        holders.rules.fields.push(Field {
+            path: Path::from_pointer(pointer).unwrap(),
+            references: Some(name(target)),
+            is_enforced: true,
+            ..Field::default()
+        });
+    }
+    regions.apply(0, configure(vec![targets, holders]));
+    regions.upkeep(0, &Upkeep::Index);
+    regions.write(0, 1, &[intent("d", "k", put("{}"))]);
+    for (field, is_free) in [("a", false), ("c", false), ("b", true)] {
+        regions.write(
+            0,
+            2,
+            &[intent("h", "k", put(&format!(r#"{{"{field}": "k"}}"#)))],
+        );
+        let deleted = regions.seats[0].write(2, &[intent("d", "k", Action::Delete)]);
+        assert_eq!(deleted.is_ok(), is_free, "{field}");
+    }
+}
+
+#[test]
+fn level_nine_reads_the_slots_of_another_type_as_one_member() {
+    let mut regions = regions_with(1, Level::NINTH, UpdateDelete::UpdateWins);
+    regions.write(
+        0,
+        1,
+        &[intent("m", "k", ops(r#"{"put": {"a": 1, "b": 2}}"#))],
+    );
+    regions.apply(0, configure(Vec::new()));
+    regions.apply(
+        0,
+        configure(vec![spec(
+            "m",
+            DataType::Set,
+            Policy::LastWriterWins,
+            UpdateDelete::UpdateWins,
+        )]),
+    );
+    assert_eq!(
+        replies(&mut Pair(regions), "sadd m:k x, scard m:k"),
+        ":1 :2"
+    );
+}
+
 /// A JSON object whose fields `fN` all have one value.
 fn fields(range: Range<usize>, value: &str) -> String {
     let all = Vec::from_iter(range.map(|n| format!(r#""f{n}": {value}"#)));

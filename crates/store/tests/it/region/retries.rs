@@ -735,3 +735,18 @@ fn a_session_with_retries_ends_like_a_session_without() {
         },
     );
 }
+
+#[test]
+fn a_delete_retracts_more_twins_than_one_page_holds() {
+    let mut regions = store(2);
+    let increment = on("c", ops(r#"{"increment": 1}"#));
+    for n in 0..300 {
+        for place in 0..2 {
+            assert!(send(&mut regions, place, 1, &format!("id{n}"), &increment));
+        }
+    }
+    regions.write(0, 2, &on("c", Action::Delete));
+    regions.deliver(0, 1, ALL);
+    assert_eq!(read(&regions, 1, "c"), ABSENT);
+    converge(&mut regions);
+}
