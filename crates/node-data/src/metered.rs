@@ -126,7 +126,12 @@ impl Data {
                 let found = data.snapshot(|state| read(state, &meter));
                 match meter.shortage() {
                     None => Ok(Some(found?.0)),
-                    Some((MemoryError::Busy, _)) => Ok(None),
+                    Some((MemoryError::Busy, wanted)) => {
+                        // The job itself holds up to this much, so waiting cannot help a read that needs it too.
+                        let own = data.memory().capacity(Pool::Requests);
+                        data.memory().check(Pool::Reads, wanted + own)?;
+                        Ok(None)
+                    }
                     Some((error, _)) => Err(data.memory().reject(Pool::Reads, error).into()),
                 }
             });

@@ -191,3 +191,27 @@ async fn a_partly_restored_key_fails_every_restore_until_it_is_complete() {
     let exported: Value = serde_json::from_str(&store.atoll("export c")).unwrap();
     assert!(exported == line, "the key is still incomplete");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restore_names_the_memory_that_a_key_needs() {
+    let bucket = Bucket::start("file").unwrap();
+    let backup = format!("backup: {{to: '{}'}}", bucket.url("crm"));
+    let limit = [("ATOLL_MEMORY_LIMIT".to_owned(), "160Mi".to_owned())];
+    let store = Store::start_in(&manifest(&backup, &[("c", "type: Map")]), &[], &limit).await;
+    let long = "v".repeat(900_000);
+    for field in 0..22 {
+        store
+            .ok(&format!(
+                r#"eu POST c/keys/k/ops {{"put":{{"{field}":"{long}"}}}}"#
+            ))
+            .await;
+    }
+    store
+        .play("settle\n atoll backup create good\n eu DELETE c/keys/k\n settle")
+        .await;
+    let words = Vec::from_iter("restore --backup good --collection c --mode AsOf".split(' '));
+    let output = store.dev.run(&words);
+    assert!(!output.status.success());
+    let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert!(text.contains("needs a node with at least"), "{text}");
+}

@@ -42,10 +42,18 @@ impl Store {
     }
 
     pub(crate) async fn start_with(manifest: &str, arguments: &[&str]) -> Arc<Store> {
+        Store::start_in(manifest, arguments, &[]).await
+    }
+
+    pub(crate) async fn start_in(
+        manifest: &str,
+        arguments: &[&str],
+        variables: &[(String, String)],
+    ) -> Arc<Store> {
         let directory = tempfile::tempdir().unwrap();
         fs::write(directory.path().join("shop.yaml"), manifest).unwrap();
         let store = Store {
-            dev: Dev::start_with(directory, arguments),
+            dev: Dev::start_in(directory, arguments, variables),
             client: reqwest::Client::new(),
         };
         store.in_force().await;
