@@ -210,16 +210,18 @@ mod tests {
     fn a_slice_leaves_no_decoded_slot_that_could_move_the_end_of_a_page() {
         let root = SlotName::root(&"c".parse().unwrap(), &"k".parse().unwrap());
         let field = root.at(Path::root().child(b"f"));
-        let mut slice = Entry::next(
-            ReplicaId(1),
-            &VersionVector::new(),
-            Timestamp(0),
-            Timestamp(1),
-            Level::NEWEST,
-        );
-        slice.operations.push(root.operation(vec![SlotWrite::Mark {
-            path: field.path.clone(),
-        }]));
+        let entry = |origin: u64, write: SlotWrite| Entry {
+            operations: vec![root.operation(vec![write])],
+            ..Entry::next(
+                ReplicaId(origin),
+                &VersionVector::new(),
+                Timestamp(0),
+                Timestamp(1),
+                Level::NEWEST,
+            )
+        };
+        let path = || field.path.clone();
+        let slice = entry(1, SlotWrite::Drop { path: path() });
         let (engine, mut batch) = (MemoryEngine::default(), Batch::new());
         let key = deferred::slice_key(&slot_key::encode(&field));
         batch.put(Family::Meta, &key, &wire::encode_entry(&slice));
@@ -227,6 +229,9 @@ mod tests {
 
         let mut tx = Transaction::new(&engine, 0);
         tx.limit(Limits::DEFAULT, Some(&engine));
+        // A concurrent version keeps the removal from bypassing the cache.
+        let concurrent = entry(2, SlotWrite::Mark { path: path() });
+        atoll_core::apply::apply(&mut tx, &concurrent).unwrap();
         assert!(!tx.apply_next_slice(&slot_key::encode(&root)).unwrap());
         assert_eq!(tx.slots.borrow().bytes(), 0);
         assert!(tx.slot(&field).unwrap().has_live_sibling());
