@@ -255,7 +255,7 @@ mod features {
         for (defect, seed) in [
             ("fractional-increments", 3),
             ("redis-key-lifetimes", 3),
-            ("redis-does-not-renew", 4),
+            ("redis-does-not-renew", 3),
             ("deleted-field-returns", 6),
         ] {
             let played = play(seed, &["--scenario", "features", "--defect", defect]);
