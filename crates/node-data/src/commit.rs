@@ -161,7 +161,7 @@ impl Data {
             let result = self.attempt_commit(write.clone(), &mut attempts).await;
             match result {
                 Err(DataError::Write(WriteError::Rejected(Rejection::NeedsMemory(bytes)))) => {
-                    attempts.exceeded(bytes)
+                    attempts.exceeded(bytes);
                 }
                 result => return result,
             }
