@@ -8,6 +8,7 @@
 
 mod compression;
 mod delta;
+mod tradeoff;
 mod window;
 
 use std::collections::VecDeque;
@@ -17,6 +18,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 use self::compression::{Compressor, Decompressor};
 use self::delta::{History, PLAIN_BYTES_MAX};
+use self::tradeoff::Tradeoff;
 use self::window::Window;
 use crate::frame::{self, BadLinkFrame, COMPRESS_FROM_BYTES, Decoder, LinkMessage};
 
@@ -57,8 +59,9 @@ pub struct Sender {
     /// Batches that wait for the window. Before the switch, all frames.
     queue: VecDeque<Bytes>,
     window: Window,
+    tradeoff: Tradeoff,
     compresses_from: Duration,
-    /// Set only under a bandwidth limit.
+    /// Absent or `usize::MAX` without a bandwidth limit.
     fragment_bytes_max: Option<usize>,
     sent_batch_bytes: usize,
     /// What remains of a speed test.
@@ -123,7 +126,11 @@ impl Sender {
         match signal {
             Signal::Switch => self.switch(),
             Signal::Mark => put_record(&mut self.encoded, ECHO, &[]),
-            Signal::Echo => self.window.on_echo(now),
+            Signal::Echo => {
+                if let Some(round_trip) = self.window.on_echo(now) {
+                    self.on_round_trip(round_trip, now);
+                }
+            }
             Signal::PaddingRequest(bytes) => {
                 self.window.restart_if_idle(now);
                 self.padding_bytes =
@@ -131,6 +138,11 @@ impl Sender {
             }
             Signal::PaddingEnd => {}
         }
+    }
+
+    /// Records a round trip of this connection. A busy link with a short one sends small frames uncompressed.
+    pub fn on_round_trip(&mut self, round_trip: Duration, now: Duration) {
+        self.tradeoff.on_round_trip(round_trip, now);
     }
 
     /// Requests padding from the peer. Call this only after the switch.
@@ -198,7 +210,7 @@ impl Sender {
         }
         self.control.extend_from_slice(&frame);
         if self.window.on_sent(frame.len(), COMPRESS_FROM_BYTES, now) {
-            self.encode_control();
+            self.encode_control(now);
             put_record(&mut self.encoded, MARK, &[]);
         }
     }
@@ -208,7 +220,7 @@ impl Sender {
         if self.compressor.is_none() {
             return self.dequeue(PLAIN_CHUNK_BYTES);
         }
-        self.encode_control();
+        self.encode_control(now);
         let allowed = self.fragment_bytes_max.unwrap_or(usize::MAX);
         if allowed > 0
             && self.window.is_open()
@@ -246,14 +258,28 @@ impl Sender {
         self.queue.pop_front()
     }
 
-    fn encode_control(&mut self) {
-        if let Some(compressor) = &mut self.compressor {
+    fn encode_control(&mut self, now: Duration) {
+        if self.control.is_empty() {
+            return;
+        }
+        self.tradeoff.on_block(now);
+        let has_bandwidth = self.window.is_open()
+            && self
+                .fragment_bytes_max
+                .is_none_or(|bytes| bytes == usize::MAX);
+        // Between batches, a fragment can carry any whole frames. They bypass the history at both ends.
+        let fits_fragment = self.queue.is_empty() && self.control.len() <= PLAIN_BYTES_MAX;
+        if has_bandwidth && fits_fragment && self.tradeoff.prefers_plain(now) {
+            self.encoded
+                .reserve(self.control.len() + 2 * RECORD_HEADER_BYTES);
+            put_record(&mut self.encoded, FRAGMENT, &self.control);
+        } else if let Some(compressor) = &mut self.compressor {
             for plain in self.control.chunks(PLAIN_BYTES_MAX) {
                 let block = self.history.encode(plain);
                 put_record(&mut self.encoded, CONTROL, compressor.compress(&block));
             }
-            self.control.clear();
         }
+        self.control.clear();
     }
 }
 

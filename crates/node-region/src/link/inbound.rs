@@ -432,7 +432,11 @@ impl Inbound {
             if let Some(rtt) = open.clock.rtt_last() {
                 self.pulls.direct.record_round_trip(from, rtt);
                 self.node.host.metrics.rtt(&self.node.board.name(from), rtt);
-                self.node.host.traffic.path(from).record_rtt(rtt);
+                let path = self.node.host.traffic.path(from);
+                path.record_rtt(rtt);
+                open.sender.on_round_trip(rtt, now.elapsed);
+                // Acknowledgements stay compressed under a bandwidth limit.
+                open.sender.limit_fragments(path.piece_bytes());
             }
         }
     }

@@ -190,7 +190,7 @@ async fn converse(
                 push(&mut receiver, chunk)?;
                 while let Some(input) = receiver.next_input().map_err(|e| e.to_string())? {
                     match input {
-                        Input::Message(message) => hear(node, &mut source, &mut clock, message)?,
+                        Input::Message(message) => hear(node, &mut source, &mut sender, &mut clock, message)?,
                         Input::Signal(Signal::Mark) => return Err("the target requested an echo".into()),
                         Input::Signal(signal) => sender.on_signal(signal, node.host.clock.elapsed()),
                     }
@@ -286,6 +286,7 @@ fn push(
 fn hear(
     node: &LocalRegion,
     source: &mut Source,
+    sender: &mut Sender,
     clock: &mut TargetClock,
     message: Upstream,
 ) -> Result<(), String> {
@@ -297,6 +298,9 @@ fn hear(
     node.peers.heard(target, now.elapsed);
     let me = &node.raft.identity.region;
     if let Upstream::Ping(ping) = &message {
+        if let Some(round_trip) = clock.round_trip(ping, now.elapsed) {
+            sender.on_round_trip(round_trip, now.elapsed);
+        }
         node.peers.read_clock(target, clock.on_ping(ping, now), now);
         let regions = node.catalog().regions.present().count();
         let failover_after = node.host.config.failover_after.as_duration();

@@ -57,14 +57,19 @@ impl TargetClock {
         }
     }
 
+    /// The round trip that a ping completes, overestimated by up to 1 ms. `None` if it names no known pong.
+    #[must_use]
+    pub fn round_trip(&self, ping: &Ping, now: Duration) -> Option<Duration> {
+        let &(_, at) = self.pongs.iter().rfind(|(id, _)| *id == ping.last_pong)?;
+        let held = Duration::from_millis(ping.held_ms);
+        Some(now.saturating_sub(at).saturating_sub(held))
+    }
+
     /// What a ping proves. Call this before answering it.
     pub fn on_ping(&mut self, ping: &Ping, now: Now) -> Offset {
         let since = |at: Duration| now.elapsed.saturating_sub(at);
-        let offset = match self.pongs.iter().rfind(|(id, _)| *id == ping.last_pong) {
-            Some(&(_, at)) => {
-                let round_trip = since(at).saturating_sub(Duration::from_millis(ping.held_ms));
-                Offset::new(ping.sent_ms, round_trip, now)
-            }
+        let offset = match self.round_trip(ping, now.elapsed) {
+            Some(round_trip) => Offset::new(ping.sent_ms, round_trip, now),
             None => Offset::one_way(ping.sent_ms, since(self.sent_after).min(DELAY_MAX), now),
         };
         if self.pongs.len() == PONGS {

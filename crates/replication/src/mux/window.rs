@@ -99,10 +99,9 @@ impl Window {
         true
     }
 
-    pub(super) fn on_echo(&mut self, now: Duration) {
-        let Some(mark) = self.marks.pop_front() else {
-            return;
-        };
+    /// Returns the round trip, unless no mark was outstanding.
+    pub(super) fn on_echo(&mut self, now: Duration) -> Option<Duration> {
+        let mark = self.marks.pop_front()?;
         self.active_at = now;
         self.in_transit_bytes -= mark.bytes;
         let round_trip = now.saturating_sub(mark.sent_at);
@@ -124,5 +123,6 @@ impl Window {
         if round_trip > target || deliverable > self.bytes {
             self.bytes = deliverable;
         }
+        Some(round_trip)
     }
 }

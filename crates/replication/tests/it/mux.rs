@@ -176,6 +176,71 @@ fn padding_has_the_requested_size_and_leaves_a_batch_intact() {
     );
 }
 
+/// Sends 100 small batches after these round trips, checks that they arrive, and returns whether the last was compressed.
+fn compresses(mut sender: Sender, round_trips_ms: &[u64], start_ms: u64, every_ms: u64) -> bool {
+    for ms in round_trips_ms {
+        sender.on_round_trip(Duration::from_millis(*ms), Duration::ZERO);
+    }
+    let mut receiver = Receiver::<Downstream>::default();
+    let (message, mut last_bytes) = (batch(&mut Dice::new(1), 100), 0_usize);
+    for step in 0..100_u64 {
+        let now = Duration::from_millis(start_ms + step * every_ms);
+        push(&mut sender, &message, now);
+        push(&mut sender, &heartbeat(step), now);
+        let chunk = sender.next_chunk(now).unwrap();
+        last_bytes = chunk.len();
+        receiver.push(&chunk);
+        let mut inputs = Vec::from_iter(std::iter::from_fn(|| receiver.next_input().unwrap()));
+        inputs.retain(|input| matches!(input, Input::Message(_)));
+        assert_eq!(
+            inputs,
+            [message.clone(), heartbeat(step)].map(Input::Message)
+        );
+        assert!(!receiver.is_mid_batch());
+    }
+    last_bytes < 100
+}
+
+#[test]
+fn only_a_busy_local_link_with_spare_bandwidth_skips_compression() {
+    assert!(!compresses(switched(), &[1], 0, 5));
+    assert!(!compresses(switched(), &[1, 30], 0, 5), "a busy peer");
+    assert!(compresses(switched(), &[], 0, 5), "not measured");
+    assert!(compresses(switched(), &[4], 0, 5), "distant");
+    assert!(compresses(switched(), &[1], 0, 20), "quiet");
+    assert!(compresses(switched(), &[1, 100], 0, 5), "congested");
+    assert!(
+        compresses(switched(), &[1], 59_700, 5),
+        "the sample expires"
+    );
+    for (fragment_bytes, is_limited) in [(usize::MAX, false), (1_000_000, true)] {
+        let mut sender = switched();
+        sender.limit_fragments(fragment_bytes);
+        assert_eq!(compresses(sender, &[1], 0, 5), is_limited);
+    }
+}
+
+#[test]
+fn control_frames_of_a_busy_local_link_leave_a_partly_sent_batch_intact() {
+    let (mut sender, mut receiver) = (switched(), Receiver::<Downstream>::default());
+    let (message, now) = (batch(&mut Dice::new(1), 5000), Duration::ZERO);
+    sender.on_round_trip(Duration::ZERO, now);
+    let mut expected: Vec<Input<Downstream>> = Vec::new();
+    for step in 0..40_u64 {
+        if step == 20 {
+            push(&mut sender, &message, now);
+        }
+        push(&mut sender, &heartbeat(step), now);
+        expected.push(Input::Message(heartbeat(step)));
+        receiver.push(&sender.next_chunk(now).unwrap());
+    }
+    // The batch has four fragments.
+    expected.insert(24, Input::Message(message));
+    let mut inputs = Vec::from_iter(std::iter::from_fn(|| receiver.next_input().unwrap()));
+    inputs.retain(|input| matches!(input, Input::Message(_)));
+    assert_eq!(inputs, expected);
+}
+
 /// Saturates a path with an unlimited buffer for a minute. The path's bytes per millisecond and round trip change after 5 s.
 /// Returns the utilization in percent and the longest wait of a heartbeat in milliseconds, both for the last 20 s.
 fn saturate(before: (u64, u64), after: (u64, u64)) -> (u64, u64) {
