@@ -421,6 +421,12 @@ impl Source {
         }
     }
 
+    /// How much longer new entries are only collected. A driver that wakes after this time can ignore the log until then.
+    #[must_use]
+    pub fn linger_remaining(&self, now: Duration) -> Option<Duration> {
+        (now < self.lingers_until).then(|| self.lingers_until - now)
+    }
+
     /// Whether a new entry could be sent before [`Source::wakeup`].
     #[must_use]
     pub fn awaits_entries(&self) -> bool {

@@ -172,18 +172,20 @@ async fn converse(
                 None => break false,
             }
         };
+        let now = node.host.clock.elapsed();
         if sender.batch_bytes() == 0 {
-            last_batch_at = node.host.clock.elapsed();
+            last_batch_at = now;
         }
-        Position::of(&node.raft.group)
-            .check(node.host.clock.elapsed().saturating_sub(last_batch_at))?;
+        Position::of(&node.raft.group).check(now.saturating_sub(last_batch_at))?;
+        let linger = source.linger_remaining(now);
         let wake = if is_blocked {
             BLOCKED_CHECK_EVERY
         } else {
             source
                 .wakeup()
-                .saturating_sub(node.host.clock.elapsed())
+                .saturating_sub(now)
                 .min(throttle.wakeup())
+                .min(linger.unwrap_or(Duration::MAX))
         };
         tokio::select! {
             chunk = upstream.next() => {
@@ -199,7 +201,7 @@ async fn converse(
             _ = frames.reserve(), if is_blocked => {}
             () = messages.changed() => {}
             _ = flushes.changed() => source.flush(),
-            _ = arrivals.changed(), if source.awaits_entries() => {}
+            _ = arrivals.changed(), if source.awaits_entries() && linger.is_none() => {}
             _ = revision.changed(), if source.awaits_knowledge() => {}
             () = tokio::time::sleep(wake) => {}
         }

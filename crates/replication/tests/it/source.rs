@@ -486,6 +486,18 @@ fn a_busy_link_collects_entries_until_its_wakeup_or_a_flush() {
 }
 
 #[test]
+fn the_log_can_be_ignored_only_while_a_link_lingers() {
+    let (mut source, mut log) = lingering();
+    write(&mut source, &mut log, 100);
+    assert_eq!(source.linger_remaining(at(100).elapsed), None);
+    write(&mut source, &mut log, 100);
+    let remaining = [101, 104].map(|ms| source.linger_remaining(at(ms).elapsed));
+    assert_eq!(remaining, [Some(Duration::from_millis(3)), None]);
+    source.flush();
+    assert_eq!(source.linger_remaining(at(101).elapsed), None);
+}
+
+#[test]
 fn a_backlog_is_sent_without_lingering() {
     let (mut source, mut log) = lingering();
     log.entries
