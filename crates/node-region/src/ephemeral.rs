@@ -176,7 +176,8 @@ impl Ephemeral {
     }
 
     fn end(&self) -> u64 {
-        self.update(|recent, _| recent.end())
+        let guard = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
+        guard.0.end()
     }
 
     fn update<T>(&self, change: impl FnOnce(&mut Recent, Duration) -> T) -> T {

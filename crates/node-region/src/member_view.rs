@@ -37,6 +37,8 @@ pub struct MemberView {
     board: Arc<LinkBoard>,
     /// The topology of the configuration file.
     pub(crate) declared: Declared,
+    /// The peers in the configuration file.
+    configured: Vec<RegionName>,
     /// What was known while this region joins.
     joining: Mutex<Joining>,
 }
@@ -55,6 +57,7 @@ impl MemberView {
             peers: Arc::clone(peers),
             board: Arc::clone(board),
             declared: Declared::by(&host.config)?,
+            configured: host.configured_peers().collect(),
             joining: Mutex::default(),
         }))
     }
@@ -63,11 +66,10 @@ impl MemberView {
     pub(crate) fn standing<T>(&self, ask: impl FnOnce(&Standing<'_>) -> T) -> T {
         let (catalog, applied) = (self.raft.catalog(), self.raft.vector());
         let knowledge = self.peers.knowledge();
-        let configured = Vec::from_iter(self.host.configured_peers());
         ask(&Standing {
             me: self.raft.replica(),
             level: catalog.level,
-            configured: &configured,
+            configured: &self.configured,
             declared_topology: catalog.declared_topology.as_ref(),
             members: &catalog.regions,
             applied: &applied,

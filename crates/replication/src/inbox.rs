@@ -45,6 +45,8 @@ pub struct Inbox {
     ready_bytes: usize,
     in_flight: VecDeque<Item>,
     room: Room,
+    /// The origins whose waiters are to be woken. Empty between calls, and kept for its allocation.
+    advanced: Vec<ReplicaId>,
     links: BTreeMap<LinkId, Link>,
     routes: Routes,
     asks: Asks,
@@ -67,6 +69,7 @@ impl Inbox {
             ready_bytes: 0,
             in_flight: VecDeque::new(),
             room: Room::default(),
+            advanced: Vec::new(),
             links: BTreeMap::new(),
             routes,
             asks: Asks::default(),
@@ -266,12 +269,11 @@ impl Inbox {
         match first_missing(dot, &dependencies, &self.scheduled) {
             None => {
                 received.ready += 1;
-                let mut origins = Vec::new();
-                item.schedule(&mut self.scheduled, &mut origins);
-                let (now, before) = (item.since, self.ready.len());
+                item.schedule(&mut self.scheduled, &mut self.advanced);
+                let now = item.since;
                 self.ready_bytes += item.frame.size();
                 self.ready.push_back(item);
-                self.wake(origins, now, before + 1);
+                self.wake(now);
             }
             Some(_) if self.is_behind(link) => {
                 received.dropped += 1;
@@ -284,9 +286,14 @@ impl Inbox {
         }
     }
 
-    fn wake(&mut self, origins: Vec<ReplicaId>, now: Duration, counted: usize) {
-        self.room
-            .wake(&mut self.scheduled, origins, now, &mut self.ready);
+    fn wake(&mut self, now: Duration) {
+        let counted = self.ready.len();
+        self.room.wake(
+            &mut self.scheduled,
+            &mut self.advanced,
+            now,
+            &mut self.ready,
+        );
         let woken = self.ready.range(counted..);
         self.ready_bytes += woken.map(|item| item.frame.size()).sum::<usize>();
     }
@@ -390,13 +397,9 @@ impl Inbox {
                 self.consume(&item);
             }
             self.scheduled.raise(Dot::new(origin, seq));
+            self.advanced.push(origin);
         }
-        let counted = self.ready.len();
-        self.wake(
-            advanced.into_iter().map(|(origin, _)| origin).collect(),
-            now,
-            counted,
-        );
+        self.wake(now);
     }
 
     /// What was handed out and not applied may not have been committed: it is handed out again.

@@ -116,7 +116,7 @@ impl Room {
     pub(crate) fn wake(
         &mut self,
         scheduled: &mut VersionVector,
-        mut origins: Vec<ReplicaId>,
+        origins: &mut Vec<ReplicaId>,
         now: Duration,
         ready: &mut VecDeque<Item>,
     ) {
@@ -137,7 +137,7 @@ impl Room {
                         self.file(&item, missing);
                     } else if let Some(mut item) = self.take(dot) {
                         item.waited = now.saturating_sub(item.since);
-                        item.schedule(scheduled, &mut origins);
+                        item.schedule(scheduled, origins);
                         ready.push_back(item);
                     }
                 }

@@ -343,11 +343,13 @@ impl Inbound {
         if let Some(why) = self.why_too_new(batch) {
             return self.refuse(from, why.into());
         }
-        let name = self.node.board.name(from);
         let work = self.node.host.surroundings.work;
         let validate = || self.inbox.on_batch(link, batch, now.elapsed);
         match work.run_sized(batch.entries.len(), validate) {
+            // A connection's first batch creates the series, even with a count of zero.
+            Ok(received) if received.duplicates == 0 && self.inbox.consumed(link) > 0 => {}
             Ok(received) => {
+                let name = self.node.board.name(from);
                 let count = received.duplicates as u64;
                 self.node
                     .host
@@ -355,6 +357,7 @@ impl Inbound {
                     .entries(&name, EntryResult::Duplicate, count);
             }
             Err(poison) => {
+                let name = self.node.board.name(from);
                 self.node
                     .host
                     .metrics
@@ -498,8 +501,14 @@ impl Inbound {
     /// Acknowledges on every link that brought something since; on those from `gossip`, also where there is news of
     /// other regions.
     pub(super) fn acknowledge(&mut self, gossip: &[RegionName]) {
-        let greeted = |link: &Link| link.open.as_ref().is_some_and(|open| open.source.is_some());
-        let links = self.links.iter().filter(|(_, link)| greeted(link));
+        let may_have_news = |open: &Open| {
+            open.source.is_some()
+                && (!gossip.is_empty() || self.inbox.consumed(open.link) != open.consumed)
+        };
+        let links = self
+            .links
+            .iter()
+            .filter(|(_, link)| link.open.as_ref().is_some_and(may_have_news));
         let links: Vec<RegionName> = links.map(|(from, _)| from.clone()).collect();
         for from in links {
             let Some(open) = self.links.get(&from).and_then(|link| link.open.as_ref()) else {
