@@ -393,7 +393,8 @@ impl Log for RegionLog<'_> {
     }
 
     fn start_for(&self, vector: &VersionVector) -> Result<u64, StoreError> {
-        self.node.raft.log.start_for(vector)
+        let work = self.node.host.surroundings.work;
+        work.run_here(|| self.node.raft.log.start_for(vector))
     }
 
     fn read(

@@ -146,7 +146,7 @@ impl Recovery {
                     // Apply ignores a chunk that is out of order, and thus all later ones.
                     is_open &= self.has_passed(&at?) && self.board.is_paused(source) == was_paused;
                 }
-                chunk = chunks.next(), if is_open && has_room => match chunk {
+                chunk = chunks.next(self.host.surroundings.work), if is_open && has_room => match chunk {
                     Ok(Some(chunk)) => commits.push_back(self.commit(chunk)),
                     Ok(None) => is_open = false,
                     Err(error) => (is_open, problem) = (false, Some(error.to_string())),

@@ -10,6 +10,7 @@ use http::StatusCode;
 use tokio_util::codec::{Decoder as _, Encoder as _, LengthDelimitedCodec};
 
 use atoll_client::{Transfer, progress};
+use atoll_node_host::surroundings::Work;
 use atoll_node_raft::network::MESSAGE_BYTES_MAX;
 use atoll_store::copy::{self, Chunk};
 
@@ -40,13 +41,15 @@ impl Chunks {
         self.transfer.status() == STREAM
     }
 
-    /// Cancel-safe.
-    pub(crate) async fn next(&mut self) -> io::Result<Option<Chunk>> {
+    /// Cancel-safe. Even a short frame can expand to many megabytes, so every chunk is decoded through `work`.
+    pub(crate) async fn next(&mut self, work: Work) -> io::Result<Option<Chunk>> {
         while !self.has_ended {
             if self.is_stream()
                 && let Some(frame) = self.codec.decode(&mut self.received)?
             {
-                return unseal(&decompress(&frame).map_err(corrupt)?).map(Some);
+                return work
+                    .run_here(|| unseal(&decompress(&frame).map_err(corrupt)?))
+                    .map(Some);
             }
             if self.received.len() > MESSAGE_BYTES_MAX {
                 return Err(io::Error::other("the response is too long"));
@@ -62,7 +65,8 @@ impl Chunks {
         if self.is_stream() || self.received.is_empty() {
             return Ok(None);
         }
-        unseal(&self.received.split().freeze()).map(Some)
+        let sealed = self.received.split().freeze();
+        work.run_here(|| unseal(&sealed)).map(Some)
     }
 }
 
