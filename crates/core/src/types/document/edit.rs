@@ -217,10 +217,10 @@ impl<'a, S: ReadState> Edit<'a, S> {
                 .page_below(&at, after.as_ref())
                 .map_err(Failure::State)?;
             remove_among(page.slots.as_slice())?;
-            if page.next.is_none() {
+            let Some(next) = page.next else {
                 return Ok(());
-            }
-            after = page.next;
+            };
+            after = Some(end_of_field(path, next));
         }
     }
 
@@ -363,6 +363,19 @@ fn load_if_small<S: ReadState>(keyed: &Keyed<'_, S>) -> Result<Option<Slots>, Fa
         }
     })?;
     Ok((bytes <= bytes_max).then_some(slots))
+}
+
+/// A path behind all slots of the object's field that contains `slot`. Otherwise, each enclosing object would read those again.
+fn end_of_field(object: &Path, slot: Path) -> Path {
+    let rest: Option<&[u8]> = slot.as_bytes().strip_prefix(object.as_bytes());
+    let Some(field) = rest
+        .and_then(read_segment)
+        .map(|(name, _)| object.child(&name))
+    else {
+        return slot;
+    };
+    // No name in UTF-8 has this byte.
+    field.child(&[0xFF]).max(slot)
 }
 
 /// The stored fields of the object at `path` that `wanted` does not have.

@@ -1,5 +1,6 @@
 //! Commands that run on one instant of the state, and see what those before them did. Nothing is written here.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::rc::Rc;
@@ -17,6 +18,9 @@ use crate::intent::{Action, Intent, Refusal, Rejection};
 use crate::state::SlotName;
 use crate::{DataType, Key, Level};
 
+/// A listing counts no values as work, so it reads a larger key only once.
+const REREAD_BYTES_MAX: usize = 16 << 10;
+
 /// The keys that some commands have read and changed.
 pub struct Draft<'a> {
     pub(super) space: &'a dyn Keyspace,
@@ -26,6 +30,8 @@ pub struct Draft<'a> {
     pub(super) level: Level,
     pub(super) effort: Rc<Effort>,
     keys: BTreeMap<SlotName, Box<KeyDraft<'a>>>,
+    /// The stored kinds of the large keys that were listed.
+    listed_kinds: RefCell<BTreeMap<Key, Option<Kind>>>,
     drawn: u64,
     /// If set, `SCAN` lists only keys with these prefixes. Apply never sets this.
     pub scan_prefixes: Option<Vec<String>>,
@@ -45,6 +51,7 @@ impl<'a> Draft<'a> {
             level: level.max(Level::MIXED),
             effort: Rc::new(Effort::new(level, space.allowance())),
             keys: BTreeMap::new(),
+            listed_kinds: RefCell::default(),
             drawn: 0,
             scan_prefixes: None,
             uses_cached_strings: false,
@@ -242,10 +249,20 @@ impl<'a> Draft<'a> {
     pub(super) fn kind_of(&self, key: &Key) -> Outcome<Option<Kind>> {
         let root = SlotName::root(&self.scope.database, key);
         self.effort.read(key.as_bytes().len())?;
-        Ok(match self.keys.get(&root) {
-            Some(known) => known.shown(),
-            None => read(self.space, root, &self.effort, self.now_ms)?.shown(),
-        })
+        if let Some(known) = self.keys.get(&root) {
+            return Ok(known.shown());
+        }
+        if let Some(kind) = self.listed_kinds.borrow().get(key) {
+            return Ok(*kind);
+        }
+        let stored: KeyDraft<'a> = read(self.space, root, &self.effort, self.now_ms)?;
+        let kind: Option<Kind> = stored.shown();
+        if stored.held_bytes() > REREAD_BYTES_MAX {
+            self.effort
+                .keep(2 * size_of::<Key>() + key.as_bytes().len())?;
+            self.listed_kinds.borrow_mut().insert(key.clone(), kind);
+        }
+        Ok(kind)
     }
 
     /// The rows of the database's keys, each a spread and a key. Some of the keys may be absent.

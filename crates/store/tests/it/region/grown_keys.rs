@@ -95,6 +95,12 @@ fn a_streamed_put_stores_the_same_bytes() {
             let text = format!(r#"{{"a": {inner}, "b": {{"c": {inner}}}, "same": {{"x": null}}}}"#);
             regions.write(0, 1, &[intent("d", "k", put(&text))]);
         }
+        let wanted = r#"{"a":{"f9":1}}"#;
+        regions.write(0, 1, &[intent("d", "k", put(wanted))]);
+        assert_eq!(
+            answer(&regions.seats[0], "d"),
+            Answer::One(Value::json(wanted))
+        );
         check_replay(&regions, Kind::Memory, 64 << 20);
     }
 }

@@ -48,6 +48,7 @@ mod regions;
 mod rejected;
 mod remote;
 mod repair;
+mod rereads;
 mod retries;
 mod revisions;
 mod rules;

@@ -2,6 +2,7 @@
 //!
 //! Several stored names can be *aliases* of one member, such as `1` and `"1"`. Of a Map's aliases, the last in path order counts.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
@@ -25,8 +26,8 @@ const SORTED_BYTES: usize = 128;
 #[derive(Default)]
 pub(super) struct Members {
     directory: Directory,
-    /// Empty in apply.
-    values: BTreeMap<Place, Bytes>,
+    /// Apply keeps only the set fields that it has rendered, because their size does not reflect their work.
+    values: RefCell<BTreeMap<Place, Bytes>>,
     length: usize,
     kept_bytes: usize,
     /// Beyond [`Effort::MAX`], the directory is incomplete, and the draft is rejected.
@@ -107,7 +108,7 @@ impl Members {
         self.value_bytes += bytes;
         let place = self.push(source, &name, Some(kind));
         if source.space.keeps_values() && self.bytes() <= Effort::MAX {
-            self.values.extend(place.zip(value));
+            self.values.get_mut().extend(place.zip(value));
         }
     }
 
@@ -151,14 +152,19 @@ impl Members {
         let Some(kind) = listed.field else {
             return Ok(Bytes::new());
         };
-        if let Some(kept) = self.values.get(&listed.place) {
+        if let Some(kept) = self.values.borrow().get(&listed.place) {
             return Ok(kept.clone());
         }
         let path = map::place(self.directory.text(listed), kind);
         match kind {
             FieldKind::Register => Ok(source.register(&source.slot(path)?).unwrap_or_default()),
             FieldKind::Counter => Ok(sum(&source.slot(path)?)),
-            FieldKind::Set => render_set(source, &path),
+            FieldKind::Set => {
+                let array: Bytes = render_set(source, &path)?;
+                source.effort.keep(size_of::<Element>() + array.len())?;
+                self.values.borrow_mut().insert(listed.place, array.clone());
+                Ok(array)
+            }
         }
     }
 }

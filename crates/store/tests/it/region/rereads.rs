@@ -1,0 +1,88 @@
+//! A short request does not read the same large data over and over.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use bytes::Bytes;
+
+use atoll_core::{Level, UpdateDelete};
+use atoll_store::mixed::Space;
+use atoll_store::{Command, Region};
+
+use super::commands::{at, intent, ops, put, request};
+use super::counting::Counting;
+use super::engines::identity;
+use super::large::regions_with;
+use super::redis_clients::{Pair, batch};
+use super::regions::Regions;
+
+#[test]
+fn a_transaction_that_lists_keys_reads_large_strings_once() {
+    let mut pair = Pair::new(None);
+    for n in 0..10 {
+        pair.run(0, 2, &format!("setrange k{n} 20000 x"));
+    }
+    let [once, twice] = ["keys *", "keys *, keys *"].map(|line| reads_of(&pair, line));
+    assert!(twice + 10 <= 2 * once, "{once} {twice}");
+
+    let intents = batch("keys k1, del k1, keys k1", 0).intents();
+    let written = pair.0.seats[0].write(5, &intents).unwrap();
+    let replies: Vec<Bytes> = written.output.into_replies();
+    assert_eq!(replies.concat(), b"*1\r\n$2\r\nk1\r\n:1\r\n*0\r\n");
+}
+
+#[test]
+fn a_transaction_renders_a_set_field_once() {
+    let mut pair = Pair::new(None);
+    pair.0
+        .write(0, 2, &[intent("m", "k", ops(r#"{"add": {"s": [1, 2]}}"#))]);
+    assert_eq!(
+        reads_of(&pair, "hmget m:k s s s"),
+        reads_of(&pair, "hget m:k s")
+    );
+}
+
+#[test]
+fn a_streamed_put_does_not_read_an_object_again_for_each_ancestor() {
+    let [shallow, deep] = [1_usize, 12].map(|depth| {
+        let fields = Vec::from_iter((0..2000).map(|n| format!(r#""f{n}": 1"#))).join(",");
+        let (opening, closing) = (r#"{"a":"#.repeat(depth), "}".repeat(depth));
+        let text = format!("{opening}{{{fields}}}{closing}");
+        let intents = [intent("d", "k", put(&text))];
+        let mut regions = regions_with(1, Level::NEWEST, UpdateDelete::UpdateWins);
+        regions.write(0, 1, &intents);
+        let (engine, mut region) = replayed(&regions);
+        region.set_bulk_deletes_min(16);
+        region.set_memory(256 << 10);
+        let (now, requests) = (at(2), vec![request(&intents)]);
+        region
+            .apply(&[Command::Write { now, requests }], Bytes::new())
+            .unwrap();
+        engine.reads.load(Ordering::Relaxed)
+    });
+    assert!(shallow > 2000 && deep < 2 * shallow, "{shallow} {deep}");
+}
+
+fn reads_of(pair: &Pair, line: &str) -> usize {
+    let ((engine, region), commands) = (replayed(&pair.0), batch(line, 0));
+    Space::stored(&*engine, region.catalog())
+        .draft(&commands.scope, at(3).millis(), |mut draft| {
+            commands.run(&mut draft)
+        })
+        .unwrap();
+    engine.reads.load(Ordering::Relaxed)
+}
+
+/// A copy of the first region, whose reads are counted from now on.
+fn replayed(regions: &Regions) -> (Arc<Counting>, Region) {
+    let engine = Arc::new(Counting::default());
+    Region::form(&*engine, &identity(0)).unwrap();
+    let mut region = Region::open(engine.clone()).unwrap().unwrap();
+    for command in &regions.commands[0] {
+        region
+            .apply(std::slice::from_ref(command), Bytes::new())
+            .unwrap();
+    }
+    engine.reads.store(0, Ordering::Relaxed);
+    (engine, region)
+}
