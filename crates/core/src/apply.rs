@@ -4,8 +4,10 @@
 //! the entry itself is not.
 
 mod bulk;
+mod clearing;
 mod deferral;
 
+pub use self::clearing::Clearing;
 pub use self::deferral::Deferral;
 use crate::conflict::{self, Seen};
 use crate::content::{Class, Content};
@@ -20,7 +22,7 @@ use crate::path::Path;
 use crate::provenance::Provenance;
 use crate::retries::Retracted;
 use crate::slot::{ConflictMark, Slot, Superseded, Version};
-use crate::state::{BULK_INSERTS_MIN, SlotName, WriteState};
+use crate::state::{BULK_INSERTS_MIN, SlotName, SlotPage, WriteState};
 use crate::version_vector::VersionVector;
 
 /// What applying an entry brought about, beyond the state.
@@ -292,19 +294,23 @@ impl EntryWrite<'_> {
     }
 
     fn clear_below<S: WriteState>(&self, state: &mut S, at: &SlotName) -> Result<(), S::Error> {
-        self.change_below(state, at, |state, below, slot| {
+        let page = state.page_below(at, None)?;
+        if state.defer_clearing(*self, at, &page)? {
+            return Ok(());
+        }
+        self.change_below(state, at, page, |state, below, slot| {
             self.supersede(state, below, slot)
         })
     }
 
-    /// Changes the slots below `at` in which this write has seen a version, with one page in memory.
+    /// Changes the slots below `at` in which this write has seen a version, with one page in memory. `page` is the first.
     fn change_below<S: WriteState>(
         &self,
         state: &mut S,
         at: &SlotName,
+        mut page: SlotPage,
         change: impl Fn(&mut S, &SlotName, &mut Slot) -> Result<(), S::Error>,
     ) -> Result<(), S::Error> {
-        let mut page = state.page_below(at, None)?;
         loop {
             state.spend(write_work(self.operation, page.slots.len()));
             for (path, mut slot) in page.slots {

@@ -262,6 +262,20 @@ pub trait WriteState: ReadState {
         Ok(None)
     }
 
+    /// Precedes the clearing of the slots below `at`, whose first `page` has been read. Returns whether the store has taken that
+    /// over with a [`Clearing`](crate::apply::Clearing).
+    ///
+    /// # Errors
+    /// When the storage fails.
+    fn defer_clearing(
+        &mut self,
+        _write: EntryWrite<'_>,
+        _at: &SlotName,
+        _page: &SlotPage,
+    ) -> Result<bool, Self::Error> {
+        Ok(false)
+    }
+
     /// Stores a slot; an empty one is removed.
     fn put_slot(&mut self, at: &SlotName, slot: Slot);
 

@@ -162,7 +162,10 @@ impl Records {
             let Some((key, frame)) = part.pairs.first() else {
                 break;
             };
-            excerpt.apply(&wire::decode_entry(frame)?);
+            let entry = &wire::decode_entry(frame)?;
+            for operation in &entry.operations {
+                let Ok(()) = EntryWrite { entry, operation }.apply_slice(&mut excerpt);
+            }
             next = part.next.filter(|_| key[..] < end[..]);
         }
         for (key, value) in self.keys.iter().zip(&mut self.values) {

@@ -361,8 +361,8 @@ impl Region {
             work.tx.first_arrival = Some(first_arrival);
             work.tx.spent.set(0);
             let outcome = work.apply(command.borrow())?;
-            work.tx
-                .prune(&work.next.stable, work.truncates().then_some(first_arrival))?;
+            let due_at = work.tx.first_arrival.filter(|_| work.truncates());
+            work.tx.prune(&work.next.stable, due_at)?;
             work.group.outcomes.push(outcome);
         }
         work.count_fresh_rows()?;

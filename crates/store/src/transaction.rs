@@ -576,6 +576,17 @@ impl WriteState for Transaction<'_> {
         self.defer_delete(write, index)
     }
 
+    fn defer_clearing(
+        &mut self,
+        write: EntryWrite<'_>,
+        at: &SlotName,
+        page: &SlotPage,
+    ) -> Result<bool, StoreError> {
+        // Pages depend on memory, so this rules out only what the plan would reject too.
+        let may_be_large = page.next.is_some() || page.slots.len() >= self.deferred_deletes_min;
+        Ok(may_be_large && self.defer_fields(write, at)?)
+    }
+
     fn put_slot(&mut self, at: &SlotName, slot: Slot) {
         self.note_mixed(at);
         if hidden_increments::are_in(&at.path, &slot) {

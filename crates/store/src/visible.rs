@@ -56,11 +56,12 @@ impl<'a> Visible<'a> {
         };
         let (mut ranges, mut start) = (Vec::<(Bytes, Bytes)>::new(), from.clone());
         for delete in &self.deferred.deletes {
-            let end = Bytes::from(end_of(&delete.root));
-            if end <= from || to <= delete.root {
+            let object = Bytes::from([&delete.root[..], &delete.object[..]].concat());
+            let end = Bytes::from(end_of(&object));
+            if end <= from || to <= object {
                 continue;
             }
-            ranges.push((start, after(&delete.root)));
+            ranges.push((start, after(&object)));
             for path in &delete.visible {
                 let key = Bytes::from([&delete.root[..], &path[..]].concat());
                 ranges.push((key.clone(), after(&key)));

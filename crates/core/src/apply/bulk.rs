@@ -155,7 +155,8 @@ impl EntryWrite<'_> {
         at: &SlotName,
     ) -> Result<(), S::Error> {
         state.drop_in_bulk(at, *self)?;
-        self.change_below(state, at, |_, below, slot| {
+        let page = state.page_below(at, None)?;
+        self.change_below(state, at, page, |_, below, slot| {
             slot.siblings
                 .retain(|version| !self.drops(&below.path, version));
             Ok(())

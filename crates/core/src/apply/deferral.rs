@@ -25,8 +25,7 @@ const SLOT_BYTES: usize = 1024;
 /// How one operation is split. Writes are named by their offsets.
 pub struct Deferral<'a> {
     write: EntryWrite<'a>,
-    visible: BTreeSet<Path>,
-    visible_bytes: usize,
+    visible: VisiblePaths,
     immediate: Vec<usize>,
     slices: Vec<Vec<usize>>,
 }
@@ -43,8 +42,7 @@ impl<'a> Deferral<'a> {
     ) -> Result<Option<Deferral<'a>>, S::Error> {
         let mut plan = Deferral {
             write,
-            visible: BTreeSet::new(),
-            visible_bytes: 0,
+            visible: VisiblePaths::default(),
             immediate: Vec::new(),
             slices: Vec::new(),
         };
@@ -72,12 +70,9 @@ impl<'a> Deferral<'a> {
                         plan.keep(removal.path(), &[offset]);
                     }
                 }
-                let bytes: usize = slot
-                    .siblings
-                    .iter()
-                    .map(|one| one.content.value_bytes())
-                    .sum();
-                if plan.visible.contains(&path) || !write.leaves_nothing(&writes, &path, &mut slot)
+                let share = slice_share(&path, &slot);
+                if plan.visible.paths.contains(&path)
+                    || !write.leaves_nothing(&writes, &path, &mut slot)
                 {
                     plan.keep(&path, &named);
                 } else if !named.is_empty() {
@@ -88,7 +83,7 @@ impl<'a> Deferral<'a> {
                             room = slice_slots;
                         }
                     }
-                    room = room.saturating_sub(1 + (bytes + path.as_bytes().len()) / SLOT_BYTES);
+                    room = room.saturating_sub(share);
                 }
                 scanned += 1;
                 if plan.is_too_large() || scanned > scanned_max {
@@ -106,7 +101,7 @@ impl<'a> Deferral<'a> {
 
     /// The slots below the root that readers must still see, in order.
     pub fn visible(&self) -> impl Iterator<Item = &Path> {
-        self.visible.iter()
+        self.visible.paths.iter()
     }
 
     /// Like [`EntryWrite::apply`], for the writes to the root and to the visible slots.
@@ -127,34 +122,14 @@ impl<'a> Deferral<'a> {
 
     /// The other writes in path order, as entries for [`EntryWrite::apply_slice`]. Each comes with its last path.
     pub fn slices(&self) -> impl Iterator<Item = (Path, Entry)> {
-        let EntryWrite { entry, operation } = self.write;
+        let operation = self.write.operation;
         self.slices.iter().filter_map(move |offsets| {
             let writes = offsets
                 .iter()
                 .filter_map(|offset| write_at(operation, *offset));
             let writes: Vec<SlotWrite> = writes.map(Cow::into_owned).collect();
             let last = writes.last()?.path().clone();
-            let part = Operation {
-                merging: Merging {
-                    is_derived: operation.merging.is_derived,
-                    ..Merging::default()
-                },
-                ..operation.slot(&Path::root()).operation(writes)
-            };
-            let slice = Entry {
-                dot: entry.dot,
-                time: entry.time,
-                written: entry.written,
-                operations: vec![part],
-                ..Entry::next(
-                    entry.dot.replica,
-                    &entry.dependencies,
-                    entry.time,
-                    entry.time,
-                    entry.level,
-                )
-            };
-            Some((last, slice))
+            Some((last, self.write.slice(writes)))
         })
     }
 
@@ -197,24 +172,73 @@ impl<'a> Deferral<'a> {
             return;
         }
         self.immediate.extend_from_slice(offsets);
-        if !path.is_root() && self.visible.insert(path.clone()) {
-            self.visible_bytes += PATH_OVERHEAD_BYTES + path.as_bytes().len();
+        if !path.is_root() {
+            self.visible.insert(path);
         }
     }
 
     fn is_too_large(&self) -> bool {
-        self.visible_bytes > VISIBLE_BYTES_MAX
+        self.visible.is_too_large()
+    }
+}
+
+/// The slots that readers still see. The set stops growing once it is too large.
+#[derive(Default)]
+pub(super) struct VisiblePaths {
+    pub(super) paths: BTreeSet<Path>,
+    bytes: usize,
+}
+
+impl VisiblePaths {
+    pub(super) fn insert(&mut self, path: &Path) {
+        if !self.is_too_large() && self.paths.insert(path.clone()) {
+            self.bytes += PATH_OVERHEAD_BYTES + path.as_bytes().len();
+        }
+    }
+
+    pub(super) fn is_too_large(&self) -> bool {
+        self.bytes > VISIBLE_BYTES_MAX
     }
 }
 
 impl EntryWrite<'_> {
-    /// Applies one of the [`Deferral::slices`].
+    /// An entry with this write's dot and context, and only these slot writes.
+    pub(super) fn slice(&self, writes: Vec<SlotWrite>) -> Entry {
+        let EntryWrite { entry, operation } = *self;
+        let part = Operation {
+            merging: Merging {
+                is_derived: operation.merging.is_derived,
+                ..Merging::default()
+            },
+            ..operation.slot(&Path::root()).operation(writes)
+        };
+        Entry {
+            dot: entry.dot,
+            time: entry.time,
+            written: entry.written,
+            operations: vec![part],
+            ..Entry::next(
+                entry.dot.replica,
+                &entry.dependencies,
+                entry.time,
+                entry.time,
+                entry.level,
+            )
+        }
+    }
+
+    /// Applies one of the [`Deferral::slices`] or [`Clearing::slices`](super::Clearing::slices).
     ///
     /// # Errors
     /// When the state cannot be read.
     pub fn apply_slice<S: WriteState>(&self, state: &mut S) -> Result<(), S::Error> {
         let mut writes = Vec::from_iter(self.operation.writes.stream());
         state.spend(write_work(self.operation, writes.len()));
+        if let [after, last] = &writes[..]
+            && matches!(**last, SlotWrite::Sweep { .. })
+        {
+            return self.clear_range(state, after.path(), last.path());
+        }
         self.remove(state, &mut writes, &mut 0).map(drop)
     }
 
@@ -233,6 +257,12 @@ impl EntryWrite<'_> {
                 .all(|one| !one.content.is_live() && self.has_seen(one.dot))
             && !hidden_increments::are_in(path, slot)
     }
+}
+
+/// How many slots of a slice this slot counts as.
+pub(super) fn slice_share(path: &Path, slot: &Slot) -> usize {
+    let values = slot.siblings.iter().map(|one| one.content.value_bytes());
+    1 + (values.sum::<usize>() + path.as_bytes().len()) / SLOT_BYTES
 }
 
 fn write_at(operation: &Operation, offset: usize) -> Option<Cow<'_, SlotWrite>> {

@@ -291,6 +291,9 @@ impl World {
 
 #[cfg(test)]
 mod tests {
+    use atoll_core::DataType;
+    use atoll_store::records::deferred;
+
     use super::workloads::expiry::Expiry;
     use super::*;
 
@@ -309,6 +312,25 @@ mod tests {
             "{sum:?}"
         );
         assert!(have_all_met(&sum.pairs), "{:?}", sum.pairs);
+    }
+
+    #[test]
+    fn the_expiry_workload_clears_documents_in_slices() {
+        let has_slices = |seed: u64| {
+            let expiry = Expiry::new(Dice::new(seed));
+            let mut world =
+                World::new(Dice::new(!seed), vec![Box::new(expiry)], Vec::new(), None).unwrap();
+            world.begin().unwrap();
+            (0..300_usize).any(|step| {
+                world.step(step % REGIONS).unwrap();
+                let region = world.store.region(1);
+                region.catalog().collections.values().any(|spec| {
+                    spec.data_type == DataType::Document
+                        && deferred::exist_in(&**region.engine(), &spec.name).unwrap()
+                })
+            })
+        };
+        assert!((0..200).any(has_slices));
     }
 
     #[test]

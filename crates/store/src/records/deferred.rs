@@ -32,12 +32,15 @@ pub(crate) struct Delete {
     /// The key of the root slot.
     #[prost(bytes = "bytes", tag = "1")]
     pub(crate) root: Bytes,
-    /// The sorted paths below the root that readers still see.
+    /// The sorted paths below `object` that readers still see.
     #[prost(bytes = "bytes", repeated, tag = "2")]
     pub(crate) visible: Vec<Bytes>,
     /// The [log index key](super::log_index::key) of its entry.
     #[prost(bytes = "bytes", tag = "3")]
     pub(crate) entry: Bytes,
+    /// The path below which slots are hidden. That is the root, except for a nested object of a Document.
+    #[prost(bytes = "bytes", tag = "4")]
+    pub(crate) object: Bytes,
 }
 
 impl Deferred {
@@ -66,17 +69,21 @@ impl Deferred {
     }
 
     pub(crate) fn hides(&self, at: &SlotName) -> bool {
-        let is_hidden = |delete: &Delete| {
-            delete
-                .visible
-                .binary_search_by(|path| path[..].cmp(at.path.as_bytes()))
-                .is_err()
-        };
-        !at.path.is_root() && self.of(at).is_some_and(is_hidden)
+        self.of(at).is_some_and(|delete| delete.hides(&at.path))
     }
 }
 
 impl Delete {
+    pub(crate) fn hides(&self, path: &Path) -> bool {
+        let path = path.as_bytes();
+        path.len() > self.object.len()
+            && path.starts_with(&self.object)
+            && self
+                .visible
+                .binary_search_by(|one| one[..].cmp(path))
+                .is_err()
+    }
+
     pub(crate) fn visible_paths(&self) -> Result<Vec<Path>, BadRecord> {
         self.visible
             .iter()
@@ -107,7 +114,10 @@ pub fn exist_in(read: &dyn Read, collection: &CollectionName) -> Result<bool, St
 
 /// Whether a type's deletes can be deferred. Readers of other types skip the lookup.
 pub(crate) fn applies_to(data_type: DataType) -> bool {
-    matches!(data_type, DataType::Map | DataType::Mixed)
+    matches!(
+        data_type,
+        DataType::Document | DataType::Map | DataType::Mixed
+    )
 }
 
 /// The key of the slice that ends with a slot. A prefix of slots gives the prefix of their slices.
@@ -125,10 +135,11 @@ mod tests {
             root: Bytes::from_static(b"r"),
             visible: vec![Bytes::from_static(b"v")],
             entry: Bytes::from_static(b"e"),
+            object: Bytes::from_static(b"o"),
         }];
         assert_eq!(
             crate::records::encode(&Deferred { deletes }),
-            b"\x01\x0a\x09\x0a\x01r\x12\x01v\x1a\x01e"
+            b"\x01\x0a\x0c\x0a\x01r\x12\x01v\x1a\x01e\x22\x01o"
         );
         assert_eq!(slice_key(b"r"), b"deferred/slice/r");
     }

@@ -140,6 +140,14 @@ impl Work<'_> {
             || versions.all(|version| self.next.stable.covers(version.dot)))
     }
 
+    /// Whether every future write has seen all fields, so that a delete need not be [counted](atoll_core::deleted_fields).
+    fn is_document_stable(&self, root: &SlotName) -> Result<bool, StoreError> {
+        let history = self.tx.slot(root)?.history;
+        Ok(!self.awaits_anybody()
+            && history.iter().all(|end| self.next.stable.covers(end.last))
+            && self.is_expiry_stable(root)?)
+    }
+
     /// Has a request find absent what has expired. Keys that it writes are removed first, by an entry of their own.
     pub(super) fn clear_expired(
         &mut self,
@@ -222,8 +230,9 @@ impl Work<'_> {
                     let marks = self.tx.slot(&root).map_err(Failure::State)?;
                     operation.merging.clears_expired = marks.latest_creation();
                 }
-                operation.merging.counts_deletes =
-                    purges && self.catalog.level >= Level::DELETED_FIELDS;
+                operation.merging.counts_deletes = purges
+                    && self.catalog.level >= Level::DELETED_FIELDS
+                    && !self.is_document_stable(&root).map_err(Failure::State)?;
                 operation.merging.discarded = self
                     .discarded(&root, None, outlived.as_ref(), &mut room_bytes)
                     .map_err(Failure::State)?;

@@ -1,6 +1,6 @@
 //! Removes a large expired key with several entries of bounded size. See docs/develop/large-keys.md.
 //!
-//! Garbage collection writes one part in each command, so other writes run in between. So does a write to a Map that cannot
+//! Garbage collection writes one part in each command, so other writes run in between. So does a write to a Map or Mixed key that cannot
 //! be renewed any more. Other writes need all parts at once.
 
 use std::sync::Arc;
@@ -82,7 +82,7 @@ impl Work<'_> {
         Ok(Step::Repeat)
     }
 
-    /// Removes one part of a large expired Map that the request writes, and returns whether it did. The request may still be
+    /// Removes one part of a large expired Map or Mixed key that the request writes, and returns whether it did. The request may still be
     /// rejected, so no renewal must be able to arrive.
     pub(super) fn expire_part_for(
         &mut self,
@@ -97,7 +97,13 @@ impl Work<'_> {
         }
         for intent in &request.intents {
             let spec = self.catalog.collections.get(&intent.collection);
-            if spec.is_none_or(|spec| spec.data_type != DataType::Map)
+            // A Redis command deletes an expired Mixed key itself, which is deferred.
+            let has_parts = spec.is_some_and(|spec| {
+                spec.data_type == DataType::Map
+                    || (spec.data_type == DataType::Mixed
+                        && !spec.data_type.is_drafted(&intent.action))
+            });
+            if !has_parts
                 || matches!(
                     intent.action,
                     Action::Check | Action::Delete | Action::Touch

@@ -178,7 +178,7 @@ impl Work<'_> {
 
     /// Adds an existing slot to the index of a field, and records the constraints that it violates.
     pub(super) fn build_field(&mut self, index: &Index, at: &SlotName) -> Result<(), StoreError> {
-        if at.path != index.field.path {
+        if at.path != index.field.path || self.tx.deferred()?.hides(at) {
             return Ok(());
         }
         let held = index.held(&self.tx, &at.key)?;

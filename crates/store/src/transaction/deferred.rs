@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use atoll_core::apply::{Deferral, EntryWrite};
+use atoll_core::apply::{Clearing, Deferral, EntryWrite};
 use atoll_core::state::{ReadState as _, SlotName};
-use atoll_core::{CollectionName, Key, Path, wire};
+use atoll_core::{CollectionName, DataType, Dot, Entry, Key, Path, wire};
 
 use super::{Moved, Transaction};
 use crate::engine::{Batch, Family};
@@ -21,7 +21,7 @@ use crate::records::index::end_of;
 use crate::records::{log_index, slot_key};
 
 // Stored bytes depend on these numbers.
-/// The number of writes from which a delete is deferred.
+/// The number of writes, or of old fields of a Document, from which a delete is deferred.
 pub(crate) const DEFERRED_DELETES_MIN: usize = 8192;
 /// The number of slices in a delete of that size.
 const SLICES_MIN: usize = 4;
@@ -131,10 +131,10 @@ impl Transaction<'_> {
             catalog.collections.get(&operation.collection),
             catalog.mixed_index(&operation.collection),
         );
-        let mut list = self.deferred()?;
-        let may_defer = spec.is_some_and(|spec| deferred::applies_to(spec.data_type))
+        let may_defer = spec
+            .is_some_and(|spec| matches!(spec.data_type, DataType::Map | DataType::Mixed))
             && index.is_none_or(|index| index.building.is_none())
-            && list.deletes.len() < DELETES_MAX;
+            && self.deferred()?.deletes.len() < DELETES_MAX;
         if !may_defer {
             return Ok(None);
         }
@@ -143,29 +143,8 @@ impl Transaction<'_> {
             return Ok(None);
         };
         let conflicts = plan.apply_immediate(self, additions)?;
-        self.spill()?;
-
-        let (root, mut batch) = (
-            SlotName::root(&operation.collection, &operation.key),
-            Batch::new(),
-        );
-        for (last, slice) in plan.slices() {
-            let key = deferred::slice_key(&slot_key::encode(&root.at(last)));
-            batch.put(Family::Meta, &key, &wire::encode_entry(&slice));
-            self.base.write(take(&mut batch))?;
-        }
-        list.deletes.push(Delete {
-            root: slot_key::encode(&root).into(),
-            visible: plan
-                .visible()
-                .map(Path::as_bytes)
-                .map(Bytes::copy_from_slice)
-                .collect(),
-            entry: Bytes::copy_from_slice(&log_index::key(entry.dot)),
-        });
-        list.write(&mut batch);
-        self.base.write(batch)?;
-        self.may_have_deferred = true;
+        let root = SlotName::root(&operation.collection, &operation.key);
+        self.store_slices(&root, entry.dot, plan.visible(), plan.slices())?;
 
         if let Some(index) = index {
             let mut moved = Vec::<Moved>::new();
@@ -177,6 +156,73 @@ impl Transaction<'_> {
             self.move_elements(index, &root.key, &moved)?;
         }
         Ok(Some(conflicts))
+    }
+
+    /// See [`atoll_core::state::WriteState::defer_clearing`].
+    pub(super) fn defer_fields(
+        &mut self,
+        write: EntryWrite<'_>,
+        object: &SlotName,
+    ) -> Result<bool, StoreError> {
+        let Some(catalog) = self.catalog.clone() else {
+            return Ok(false);
+        };
+        let spec = catalog.collections.get(&object.collection);
+        let Some(spec) = spec.filter(|spec| spec.data_type == DataType::Document) else {
+            return Ok(false);
+        };
+        let list = self.deferred()?;
+        // The same operation may already have deferred another object.
+        if write.entry.dot.replica.is_majority()
+            || list.deletes.len() >= DELETES_MAX
+            || list.of(object).is_some()
+        {
+            return Ok(false);
+        }
+        // A guarded field is indexed even if its object is gone.
+        let indexed: Vec<&Path> = catalog
+            .indexes
+            .iter()
+            .filter(|index| index.collection == object.collection)
+            .map(|index| &index.field.path)
+            .chain(spec.guarded_field())
+            .collect();
+        let slice_slots = self.deferred_deletes_min.div_ceil(SLICES_MIN);
+        let plan = Clearing::plan(&*self, write, object, &indexed, slice_slots)?;
+        let Some(plan) = plan.filter(|plan| plan.deferred_slots() >= self.deferred_deletes_min)
+        else {
+            return Ok(false);
+        };
+        plan.apply_immediate(self)?;
+        self.store_slices(object, write.entry.dot, plan.visible(), plan.slices())?;
+        Ok(true)
+    }
+
+    /// Hides the slots below `object`, except the `visible` ones, until the slices of the entry `dot` are applied.
+    fn store_slices<'p>(
+        &mut self,
+        object: &SlotName,
+        dot: Dot,
+        visible: impl Iterator<Item = &'p Path>,
+        slices: impl Iterator<Item = (Path, Entry)>,
+    ) -> Result<(), StoreError> {
+        self.spill()?;
+        let (mut list, mut batch) = (self.deferred()?, Batch::new());
+        for (last, slice) in slices {
+            let key = deferred::slice_key(&slot_key::encode(&object.at(last)));
+            batch.put(Family::Meta, &key, &wire::encode_entry(&slice));
+            self.base.write(take(&mut batch))?;
+        }
+        list.deletes.push(Delete {
+            root: slot_key::encode(&object.at(Path::root())).into(),
+            visible: visible.map(Path::bytes).collect(),
+            entry: Bytes::copy_from_slice(&log_index::key(dot)),
+            object: object.path.bytes(),
+        });
+        list.write(&mut batch);
+        self.base.write(batch)?;
+        self.may_have_deferred = true;
+        Ok(())
     }
 
     /// Discards the deletes of the keys whose slots begin with `prefix`.
@@ -200,7 +246,7 @@ impl Transaction<'_> {
 
 #[cfg(test)]
 mod tests {
-    use atoll_core::{Entry, Level, ReplicaId, SlotWrite, Timestamp, VersionVector};
+    use atoll_core::{Level, ReplicaId, SlotWrite, Timestamp, VersionVector};
 
     use super::*;
     use crate::engine::{Engine as _, MemoryEngine};

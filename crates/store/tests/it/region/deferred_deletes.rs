@@ -29,7 +29,7 @@ use super::shown::shown;
 
 const REGIONS: usize = 3;
 /// Gives slices of 10 fields.
-const THRESHOLD: usize = 40;
+pub(super) const THRESHOLD: usize = 40;
 
 #[test]
 fn deferred_and_immediate_deletes_look_the_same_after_every_step() {
@@ -163,6 +163,25 @@ fn a_write_to_an_expired_map_removes_one_part_in_each_command() {
 }
 
 #[test]
+fn an_http_write_to_an_expired_hash_removes_one_part_in_each_command() {
+    let mut regions = with_hash();
+    regions.seats[0].set_bulk_deletes_min(4);
+    regions.write(0, 2, &redis("pexpire k 10"));
+    // This proves that no renewal is on its way.
+    regions.write(1, 1000, &redis("set other 1"));
+    stabilize(&mut regions);
+    let replace = intent("cache", "k", put(r#"{"hash": {"a": "b"}}"#));
+    assert!(write(&mut regions, 0, 2000, &[replace]).0 > 10);
+    regions.settle();
+    for seat in &regions.seats {
+        assert_eq!(
+            read(seat, "hlen k;hget k a", 2000),
+            [":1\r\n", "$1\r\nb\r\n"]
+        );
+    }
+}
+
+#[test]
 fn the_log_keeps_a_deferred_delete_and_its_tombstones_are_collected_afterwards() {
     let mut regions = with_hash();
     let dot = regions.write(0, 2, &redis("del k")).unwrap();
@@ -286,7 +305,7 @@ fn the_first_write_after_a_restart_does_not_look_for_slices() {
     assert_eq!(first, second);
 }
 
-fn deferring(count: usize, policy: UpdateDelete, threshold: usize) -> Regions {
+pub(super) fn deferring(count: usize, policy: UpdateDelete, threshold: usize) -> Regions {
     let mut regions = regions_with(count, Level::NEWEST, policy);
     for seat in &mut regions.seats {
         seat.set_deferred_deletes_min(threshold);
@@ -331,7 +350,12 @@ fn play_step(
 }
 
 /// Proposes a request until it runs. Also returns how often it was skipped.
-fn write(regions: &mut Regions, place: usize, ms: u64, intents: &[Intent]) -> (usize, Outcome) {
+pub(super) fn write(
+    regions: &mut Regions,
+    place: usize,
+    ms: u64,
+    intents: &[Intent],
+) -> (usize, Outcome) {
     let command = Command::Write {
         now: at(ms),
         requests: vec![request(intents)],
@@ -348,7 +372,7 @@ fn write(regions: &mut Regions, place: usize, ms: u64, intents: &[Intent]) -> (u
 }
 
 /// What clients and anti-entropy see, and the index of Mixed keys.
-fn observe(seat: &Seat, collection: &str, ms: u64) -> Vec<String> {
+pub(super) fn observe(seat: &Seat, collection: &str, ms: u64) -> Vec<String> {
     let (engine, collection) = (&**seat.engine(), name(collection));
     let lens = seat.region().catalog().lens(&collection).unwrap();
     let slots = query::slots(engine, &collection, &key("k")).unwrap();
@@ -391,11 +415,11 @@ fn read(seat: &Seat, lines: &str, ms: u64) -> Vec<Bytes> {
         .unwrap()
 }
 
-fn has_slices(seat: &Seat) -> bool {
+pub(super) fn has_slices(seat: &Seat) -> bool {
     deferred::exist(&**seat.engine()).unwrap()
 }
 
-fn slots(seat: &Seat) -> BTreeSet<(Family, Bytes, Bytes)> {
+pub(super) fn slots(seat: &Seat) -> BTreeSet<(Family, Bytes, Bytes)> {
     seat.everything()
         .into_iter()
         .filter(|(family, ..)| *family == Family::State)
@@ -403,7 +427,7 @@ fn slots(seat: &Seat) -> BTreeSet<(Family, Bytes, Bytes)> {
 }
 
 /// A follower with larger groups and little memory stores the same bytes.
-fn check_replay(regions: &Regions, threshold: usize) {
+pub(super) fn check_replay(regions: &Regions, threshold: usize) {
     let mut seat = Seat::new(Kind::Memory, &identity(0));
     seat.set_deferred_deletes_min(threshold);
     seat.set_memory(4 << 10);

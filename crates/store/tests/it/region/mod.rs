@@ -19,6 +19,7 @@ mod convergence;
 mod counter_gc;
 mod counting;
 mod deferred_deletes;
+mod deferred_documents;
 mod deleted_fields;
 mod drop_copies;
 mod engines;

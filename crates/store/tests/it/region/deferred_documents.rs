@@ -1,0 +1,211 @@
+//! A Document whose old fields are cleared in slices looks like one that is cleared at once, at every moment.
+
+use atoll_core::expiry::Expiry;
+use atoll_core::field::Field;
+use atoll_core::intent::{Action, Intent};
+use atoll_core::view::{self, Answer};
+use atoll_core::{DataType, Path, Policy, UpdateDelete, Value, types};
+use atoll_dice::Dice;
+use atoll_store::{Command, Outcome, Upkeep, query};
+
+use super::commands::{configure, intent, key, name, patch, put, spec};
+use super::deferred_deletes::{
+    THRESHOLD, check_replay, deferring, has_slices, observe, slots, write,
+};
+use super::engines::Seat;
+use super::large::{elements_left, expire, stabilize};
+use super::regions::Regions;
+use super::shown::shown;
+
+#[test]
+fn deferred_and_immediate_clearing_look_the_same_after_every_step() {
+    let mut steps_with_slices = 0_usize;
+    for seed in 0..u64::from(atoll_dice::cases(60).max(40)) {
+        let mut dice = Dice::new(seed);
+        let policy = *dice.pick(&UpdateDelete::ALL);
+        let [mut lazy, mut eager] = [2, usize::MAX].map(|threshold| {
+            let mut regions = deferring(2, policy, threshold);
+            declare_index(&mut regions, "/f1");
+            regions
+        });
+        for step in 1..=60_u64 {
+            let (place, choice) = (dice.index(2), dice.draw());
+            let [observed, expected] = [&mut lazy, &mut eager].map(|regions| {
+                let result = play_step(regions, place, 10 * step, choice);
+                let seat = &regions.seats[place];
+                (result, observe(seat, "d", 10 * step), read(seat))
+            });
+            assert_eq!(observed, expected, "seed {seed}, step {step}");
+            steps_with_slices += usize::from(has_slices(&lazy.seats[place]));
+        }
+        for place in 0..2 {
+            lazy.upkeep(place, &Upkeep::ContinueDeletes);
+            assert_eq!(
+                shown(&**lazy.seats[place].engine()),
+                shown(&**eager.seats[place].engine()),
+                "seed {seed}"
+            );
+        }
+        check_replay(&lazy, 2);
+    }
+    assert!(steps_with_slices > 40, "{steps_with_slices}");
+}
+
+#[test]
+fn garbage_collection_clears_few_fields_in_each_command_and_leaves_no_record() {
+    for expires in [false, true] {
+        let mut regions = with_document(&fields(200, 1), expires);
+        if expires {
+            assert!(!expire(&mut regions, 0, 1000));
+        } else {
+            regions.write(0, 2, &[change(Action::Delete)]);
+            stabilize(&mut regions);
+            regions.truncate(0);
+        }
+        regions.settle();
+        for place in 0..2 {
+            for left in (1..=20_usize).rev() {
+                let seat = &regions.seats[place];
+                assert_eq!(elements_left(seat), 10 * left);
+                assert_eq!(read(seat), (Answer::Absent, view::fingerprint(&[])));
+                regions.apply(place, Command::Upkeep(Upkeep::ContinueDeletes));
+            }
+        }
+        regions.rest(&[0, 1]);
+        for seat in &regions.seats {
+            assert!(!has_slices(seat) && slots(seat).is_empty());
+        }
+        check_replay(&regions, THRESHOLD);
+    }
+}
+
+#[test]
+fn collecting_a_nested_object_leaves_the_other_fields_visible() {
+    let mut regions = with_document(&format!(r#"{{"a":1,"n":{},"z":2}}"#, fields(200, 1)), false);
+    regions.write(0, 2, &[change(patch(r#"{"n":null}"#))]);
+    regions.rest(&[0, 1]);
+    for place in 0..2 {
+        assert!(has_slices(&regions.seats[place]));
+        let before = read(&regions.seats[place]);
+        assert_eq!(before.0, Answer::One(Value::json(r#"{"a":1,"z":2}"#)));
+        assert_eq!(regions.upkeep(place, &Upkeep::ContinueDeletes), 20);
+        assert_eq!(read(&regions.seats[place]), before);
+        assert_eq!(elements_left(&regions.seats[place]), 2);
+    }
+}
+
+#[test]
+fn a_put_replaces_a_deleted_or_expired_document_without_waiting_and_returns_the_final_etag() {
+    for expires in [false, true] {
+        let mut regions = with_document(&fields(200, 1), expires);
+        if !expires {
+            regions.write(0, 2, &[change(Action::Delete)]);
+        }
+        let (before, new) = (slots(&regions.seats[0]), r#"{"f7":2}"#);
+        let (0, Outcome::Written(mut written)) = write(&mut regions, 0, 1000, &[change(put(new))])
+        else {
+            panic!("the write has waited");
+        };
+        assert_eq!(slots(&regions.seats[0]).difference(&before).count(), 2);
+        let expected = (
+            Answer::One(Value::json(new)),
+            written.remove(0).unwrap().tag.unwrap(),
+        );
+        regions.settle();
+        for place in 0..2 {
+            assert_eq!(read(&regions.seats[place]), expected);
+            assert_eq!(regions.upkeep(place, &Upkeep::ContinueDeletes), 20);
+            assert_eq!(read(&regions.seats[place]), expected);
+        }
+        check_replay(&regions, THRESHOLD);
+    }
+}
+
+#[test]
+fn an_index_that_is_built_during_the_slices_has_no_old_field() {
+    let [during, after] = [false, true].map(|finishes| {
+        let mut regions = with_document(&fields(200, 1), true);
+        regions.write(0, 1000, &[change(put("{}"))]);
+        if finishes {
+            regions.upkeep(0, &Upkeep::ContinueDeletes);
+        }
+        declare_index(&mut regions, "/f99");
+        assert_eq!(has_slices(&regions.seats[0]), !finishes);
+        observe(&regions.seats[0], "d", 1000)
+    });
+    assert_eq!(during, after);
+}
+
+/// Two regions with the stable Document `k`.
+fn with_document(json: &str, expires: bool) -> Regions {
+    let mut regions = deferring(2, UpdateDelete::UpdateWins, THRESHOLD);
+    regions.write(
+        0,
+        1,
+        &[Intent {
+            expiry: expires.then_some(Expiry::After(500)),
+            ..change(put(json))
+        }],
+    );
+    stabilize(&mut regions);
+    regions
+}
+
+fn declare_index(regions: &mut Regions, pointer: &str) {
+    let policy = regions.seats[0].region().catalog().collections[&name("d")].update_delete;
+    let mut specs = [("d", DataType::Document), ("cache", DataType::Mixed)]
+        .map(|(collection, data_type)| spec(collection, data_type, Policy::LastWriterWins, policy));
+    specs[0].rules.fields.push(Field {
+        path: Path::from_pointer(pointer).unwrap(),
+        ..Field::default()
+    });
+    for place in 0..2 {
+        regions.apply(place, configure(specs.to_vec()));
+        regions.upkeep(place, &Upkeep::Index);
+    }
+}
+
+/// Garbage collection ignores the barrier here, so renewals also arrive late.
+fn play_step(regions: &mut Regions, place: usize, ms: u64, seed: u64) -> Option<Outcome> {
+    let (mut dice, mut intents) = (Dice::new(seed), Vec::<Intent>::new());
+    match dice.below(12) {
+        0 => regions.deliver(1 - place, place, 1 + dice.index(3)),
+        1..3 => stabilize(regions),
+        3 => assert!((0..1000).any(|_| !expire(regions, place, ms))),
+        4 => drop(regions.apply(place, Command::Upkeep(Upkeep::ContinueDeletes))),
+        _ => intents.extend((0..=dice.below(4) / 3).map(|_| draw_change(&mut dice))),
+    }
+    (!intents.is_empty()).then(|| write(regions, place, ms, &intents).1)
+}
+
+fn draw_change(dice: &mut Dice) -> Intent {
+    let object = fields(dice.index(8), dice.index(2));
+    let action = match dice.below(8) {
+        0..2 => return change(Action::Delete),
+        2..4 => put(&object),
+        4 => patch(&object),
+        5 => patch(r#"{"n":null}"#),
+        _ => patch(&format!(r#"{{"n":{object}}}"#)),
+    };
+    Intent {
+        expiry: dice.one_in(3).then_some(Expiry::After(25)),
+        ..change(action)
+    }
+}
+
+fn change(action: Action) -> Intent {
+    intent("d", "k", action)
+}
+
+fn fields(count: usize, value: usize) -> String {
+    let fields = Vec::from_iter((0..count).map(|n| format!(r#""f{n}":{value}"#)));
+    format!("{{{}}}", fields.join(","))
+}
+
+/// The Document and its fingerprint.
+fn read(seat: &Seat) -> (Answer, u128) {
+    let collection = name("d");
+    let lens = seat.region().catalog().lens(&collection).unwrap();
+    let visible = query::slots(&**seat.engine(), &collection, &key("k")).unwrap();
+    (types::answer(&lens, &visible), view::fingerprint(&visible))
+}
