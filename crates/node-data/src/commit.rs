@@ -131,10 +131,10 @@ impl From<Result<Receipt, DataError>> for WriteOutcome {
 
 impl Data {
     /// Has a write decided where its collections want that.
-    pub(super) async fn commit(&self, write: Write) -> Result<Receipt, DataError> {
+    pub(super) async fn commit(&self, write: &Write) -> Result<Receipt, DataError> {
         let has_homes = || self.node().catalog().has_homes_for(&write.request);
         if !has_homes() {
-            match self.commit_here(&write).await {
+            match self.commit_here(write).await {
                 // They were declared just before it in the log.
                 Err(error) if error.refusal() == Some(Refusal::NotInForce) && has_homes() => {}
                 committed => return committed,
@@ -142,7 +142,7 @@ impl Data {
         }
         if !write.is_at_home {
             self.check_write(&write.request)?;
-            return Box::pin(self.commit_tracked(write)).await;
+            return Box::pin(self.commit_tracked(write.clone())).await;
         }
         if let (Err(_), Some(vector)) = (self.check_write(&write.request), &write.by.decided_with) {
             let _ = self.reach(vector, write.within).await;
@@ -151,14 +151,14 @@ impl Data {
         if write.request.only_checks() {
             self.0.creating.check(&write.request)?;
         }
-        Box::pin(self.commit_as_home(write)).await
+        Box::pin(self.commit_as_home(write.clone())).await
     }
 
     /// Writes, once the region has what the caller has seen. A concern that can never be met is refused before.
     pub(super) async fn commit_here(&self, write: &Write) -> Result<Receipt, DataError> {
         let mut attempts = Attempts::default();
         loop {
-            let result = self.attempt_commit(write.clone(), &mut attempts).await;
+            let result = self.attempt_commit(write, &mut attempts).await;
             match result {
                 Err(DataError::Write(WriteError::Rejected(Rejection::NeedsMemory(bytes)))) => {
                     attempts.exceeded(bytes);
@@ -170,39 +170,40 @@ impl Data {
 
     async fn attempt_commit(
         &self,
-        write: Write,
+        write: &Write,
         attempts: &mut Attempts,
     ) -> Result<Receipt, DataError> {
         let Write {
-            mut request,
-            seen,
+            ref request,
+            ref seen,
             concern,
             mut within,
             extends_on_progress: _,
             is_at_home: _,
             confirms,
-            script,
+            ref script,
             by: _,
-        } = write;
+        } = *write;
         self.check_concern(concern)?;
         for seen in seen.iter().chain(contexts(&request.intents)) {
             self.reach(seen, within).await?;
         }
         let locked_keys = match script {
             Some(ScriptStep::Run(batch)) => {
-                return Box::pin(self.serve_scripts(batch, &request, within)).await;
+                return Box::pin(self.serve_scripts(batch.clone(), request, within)).await;
             }
             None if self.0.scripts.locks.is_used() && !request.only_checks() => {
-                Box::pin(self.wait_for_scripts(&request, &mut within)).await
+                Box::pin(self.wait_for_scripts(request, &mut within)).await
             }
             Some(ScriptStep::Commit) | None => None,
         };
-        let _cancelling = if cancelled_prefix(&request).is_some() {
+        let _cancelling = if cancelled_prefix(request).is_some() {
             Some(Box::pin(self.0.scripts.requeuing.read()).await)
         } else {
             None
         };
-        self.check_write(&request)?;
+        self.check_write(request)?;
+        let mut request = request.clone();
         if self.has_functions_for(&request) && !request.is_drop() {
             request.merged = Box::pin(self.seen_merged(&request)).await?;
             Box::pin(self.merge_for_conditions(&mut request)).await?;

@@ -27,7 +27,7 @@ impl Data {
         let (signed, node) = (self.sign(&mut write), self.as_node());
         write.by.proof = node.actor().carried();
         let mut result = match self.node().catalog().level >= Level::DROP_REQUESTS {
-            true => Box::pin(node.commit(write)).await,
+            true => Box::pin(node.commit(&write)).await,
             false => Box::pin(node.drop_between_rounds(&collection, stays_declared, write)).await,
         };
         if let Some(signed) = signed {

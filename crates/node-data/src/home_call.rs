@@ -74,7 +74,7 @@ impl Data {
             ..message::decode_write(write)?
         };
         let data = self.acting_for_writer(&write);
-        let outcome = Within::new(write.request.trace, Box::pin(data.write_signed(write))).await;
+        let outcome = Within::new(write.request.trace, Box::pin(data.write_signed(&write))).await;
         // As a refusal, so that the caller tries the region's next node.
         if outcome.found_no_leader() {
             return Some(Err(DataError::NoLeader));

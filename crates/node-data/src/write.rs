@@ -33,7 +33,7 @@ impl Data {
     /// Writes, whichever node leads.
     pub async fn write(&self, mut write: Write) -> WriteOutcome {
         let signed = self.sign(&mut write);
-        let mut outcome = self.write_signed(write).await;
+        let mut outcome = self.write_signed(&write).await;
         if let Some(signed) = signed {
             self.shown_to_caller(&signed, &mut outcome.result);
         }
@@ -45,23 +45,22 @@ impl Data {
         self.acting_for(self.access().vouched_for(&write.by.proof))
     }
 
-    pub(super) async fn write_signed(&self, write: Write) -> WriteOutcome {
+    pub(super) async fn write_signed(&self, write: &Write) -> WriteOutcome {
         if self.node().raft().group.leads_alone() {
             return self.commit_in_time(write).await.into();
         }
         tokio::select! {
             biased;
-            sent = Box::pin(self.write_at_leader(&write)) => sent.unwrap_or_else(|error| Err(error).into()),
+            sent = Box::pin(self.write_at_leader(write)) => sent.unwrap_or_else(|error| Err(error).into()),
             error = self.overdue(write.within) => Err(error).into(),
         }
     }
 
-    async fn commit_in_time(&self, write: Write) -> Result<Receipt, DataError> {
-        let timeout = write.within;
+    async fn commit_in_time(&self, write: &Write) -> Result<Receipt, DataError> {
         tokio::select! {
             biased;
             result = self.commit(write) => result,
-            error = self.overdue(timeout) => Err(error),
+            error = self.overdue(write.within) => Err(error),
         }
     }
 
@@ -77,7 +76,7 @@ impl Data {
         let mut may_stand = false;
         let error = loop {
             let attempt = match self.other_leader(until).await {
-                Ok(None) => Ok(self.commit(write.clone()).await.into()),
+                Ok(None) => Ok(self.commit(write).await.into()),
                 Ok(Some(leader)) => {
                     let mut span = self
                         .metrics()
@@ -171,7 +170,7 @@ impl Data {
         if !self.node().raft().group.leads() || self.other_leader(until).await?.is_some() {
             return Err(DataError::NoLeader);
         }
-        self.commit_in_time(write).await
+        self.commit_in_time(&write).await
     }
 
     /// Makes the intents of a write by the collections as they are declared.
