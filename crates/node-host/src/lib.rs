@@ -5,7 +5,7 @@
 //! - [`config`]: what it is told; [`tls`]: certificates, who is taken, and who was not; [`telemetry`]: the instruments
 //! - [`disk_health`] detects a stalled disk; [`guarded_engine`] and [`spare_worker`] keep such a disk from freezing the node
 //! - [`memory`]: the budget that requests, reads, scripts, links and apply share
-//! - [`time_slices`] keep expensive requests from delaying the other tasks
+//! - [`time_slices`] keep expensive requests from delaying the other tasks; [`when_woken`] skips needless polls
 //! - [`traffic`]: byte counts and the bandwidth limit between regions
 //! - [`subscribers`]: who listens to what; [`limits`]: what the storage can do at best; [`sizing`]: what it takes
 #![allow(
@@ -32,3 +32,4 @@ pub mod telemetry;
 pub mod time_slices;
 pub mod tls;
 pub mod traffic;
+pub mod when_woken;

@@ -6,6 +6,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::chores::Chores;
+use crate::when_woken::when_woken;
 
 /// The node's tasks: each ends when the token is cancelled.
 #[derive(Clone, Default)]
@@ -34,7 +35,7 @@ impl Tasks {
     {
         let stopping = self.token();
         self.spawn(async move {
-            tokio::select! { () = task => {}, () = stopping.cancelled() => {} }
+            tokio::select! { () = task => {}, () = when_woken(stopping.cancelled()) => {} }
         });
     }
 }

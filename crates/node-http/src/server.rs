@@ -32,6 +32,7 @@ use super::{Http, Mounted, Upgrade, unread};
 use atoll_node_access::{Caller, Door, Guest, Pass};
 use atoll_node_host::surroundings::Listener;
 use atoll_node_host::tls::{self, NodeTls};
+use atoll_node_host::when_woken::when_woken;
 
 /// How many clients at once are told that there are too many; others are cut off.
 const TURNED_AWAY_MAX: usize = 64;
@@ -244,6 +245,8 @@ impl Serving {
         let bounds = self.bounds;
         let mut tick = tokio::time::interval(bounds.tick());
         let mut renewed = pass.as_ref().map(|pass| pass.tls().changes());
+        let mut killed = when_woken(self.killed.cancelled());
+        let mut stopping = when_woken(self.stopping.cancelled());
         let mut is_ending = false;
         loop {
             tokio::select! {
@@ -254,8 +257,8 @@ impl Serving {
                     }
                     return;
                 }
-                () = self.killed.cancelled() => return,
-                () = self.stopping.cancelled(), if !is_ending => {
+                () = &mut killed => return,
+                () = &mut stopping, if !is_ending => {
                     is_ending = true;
                     connection.as_mut().graceful_shutdown();
                 }
@@ -267,7 +270,7 @@ impl Serving {
                         return;
                     }
                 }
-                _ = tick.tick() => {
+                _ = when_woken(tick.tick()) => {
                     if pass.as_ref().is_some_and(Pass::is_over) {
                         return;
                     }

@@ -12,6 +12,7 @@ use atoll_node_data::DataError;
 use atoll_node_host::memory::MemoryError;
 use atoll_node_host::telemetry::OperationSpan;
 use atoll_node_host::tls::{self, NodeTls};
+use atoll_node_host::when_woken::when_woken;
 
 use crate::client::Client;
 use crate::memory::{self, Share};
@@ -44,12 +45,12 @@ pub(crate) struct Connection {
 impl Connection {
     pub(crate) async fn serve(redis: Arc<Redis>, id: usize, guest: Guest) {
         let certificates = tls::ended(redis.door.tls().map(NodeTls::changes), guest.not_after);
-        let ended = pin!(
+        let ended = pin!(when_woken(
             redis
                 .stopping
                 .child_token()
                 .run_until_cancelled_owned(certificates)
-        );
+        ));
         let mut connection = Connection {
             share: Share::new(redis.data.memory()),
             client: Client::new(Arc::clone(&redis), id, &guest),
