@@ -79,6 +79,18 @@ impl LogStore {
         })
     }
 
+    /// Frees the decoded entries up to `index`. They remain readable from the disk.
+    pub(super) fn evict_through(&self, index: u64) {
+        let mut recent = self.recent();
+        while recent
+            .entries
+            .front()
+            .is_some_and(|oldest| oldest.log_id.index <= index)
+        {
+            recent.evict_oldest();
+        }
+    }
+
     fn recent(&self) -> std::sync::MutexGuard<'_, Recent> {
         self.recent.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -94,10 +106,15 @@ impl Recent {
             self.bytes += chunks::weight(size(&entry));
             self.entries.push_back(entry);
         }
-        while self.entries.len() > RECENT_ENTRIES || self.bytes > RECENT_BYTES {
-            let Some(oldest) = self.entries.pop_front() else {
-                return;
-            };
+        while !self.entries.is_empty()
+            && (self.entries.len() > RECENT_ENTRIES || self.bytes > RECENT_BYTES)
+        {
+            self.evict_oldest();
+        }
+    }
+
+    fn evict_oldest(&mut self) {
+        if let Some(oldest) = self.entries.pop_front() {
             self.bytes -= chunks::weight(size(&oldest));
         }
     }
@@ -411,6 +428,23 @@ mod tests {
         assert!(log.recent().recall(0, 1).is_none());
         let queued = log.placeholders(0, 1).unwrap();
         assert!(matches!(queued[0].payload, EntryPayload::Membership(_)));
+    }
+
+    #[tokio::test]
+    async fn evicted_entries_remain_readable_and_later_ones_stay_cached() {
+        let mut log = LogStore::open(
+            Arc::new(MemoryEngine::new()),
+            DiskHealth::new(Work::Threads),
+        )
+        .unwrap();
+        let entries = [entry(0, 9), entry(1, 9), entry(2, 9)];
+        log.append(entries, IOFlushed::noop()).await.unwrap();
+        log.evict_through(1);
+        assert!(log.recent().recall(1, 2).is_none());
+        assert!(log.recent().recall(2, 3).is_some());
+        log.evict_through(2);
+        assert_eq!(log.recent().bytes, 0);
+        assert_eq!(log.entries(0, 3, usize::MAX).unwrap().len(), 3);
     }
 
     #[tokio::test]

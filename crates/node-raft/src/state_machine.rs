@@ -130,8 +130,8 @@ impl StateMachine {
         let began = UnixNanos::now();
         let bytes = group.iter().map(|(entry, _)| log_store::size(entry)).sum();
         self.published.begin_change();
-        self.region
-            .set_alone(self.place.membership.membership().nodes().count() < 2);
+        let is_alone = self.place.membership.membership().nodes().count() < 2;
+        self.region.set_alone(is_alone);
         let index = |one: Option<&EntryResponder<TypeConfig>>| {
             one.map_or(0, |(entry, _)| entry.log_id.index)
         };
@@ -154,7 +154,7 @@ impl StateMachine {
         }
         // A region's only node needs no mark, because it applies its whole log at startup.
         if !applied.access.is_empty()
-            && self.place.membership.membership().nodes().count() > 1
+            && !is_alone
             && let Some(id) = &self.place.applied
             && let Err(error) = self.log.mark_committed(id)
         {
@@ -175,6 +175,10 @@ impl StateMachine {
             if let Some(responder) = responder {
                 responder.send(outcome);
             }
+        }
+        // No follower needs the entries, and the next writes can reuse their memory while it is in the CPU's cache.
+        if is_alone {
+            self.log.evict_through(indexes[1]);
         }
         Ok(())
     }
