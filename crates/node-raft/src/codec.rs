@@ -5,14 +5,13 @@
 //! small and seldom: JSON, in shapes of our own so that a new version of the Raft library changes no file.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
+use std::io::{self, Write as _};
 
 use bytes::{BufMut, Bytes};
 use openraft::entry::RaftEntry as _;
 use openraft::type_config::alias::{LeaderIdOf, LogIdOf, StoredMembershipOf, VoteOf};
 use openraft::{Entry, EntryPayload, LogId, Membership, StoredMembership, Vote};
 use serde::{Deserialize, Serialize};
-use serde_json::value::{RawValue, to_raw_value};
 
 use super::member::RegionNode;
 use super::{Proposal, TypeConfig};
@@ -27,8 +26,8 @@ const HEADER_BYTES: usize = 17;
 pub(super) struct Place {
     pub(super) applied: Option<LogIdOf<TypeConfig>>,
     pub(super) membership: StoredMembershipOf<TypeConfig>,
-    /// Kept, since a place is written with every group. Another membership makes a new place.
-    membership_json: Option<Box<RawValue>>,
+    /// The last fields of [`PlaceRecord`], or empty. Kept, since a place is written with every group. Another membership makes a new place.
+    membership_json: String,
 }
 
 impl Place {
@@ -39,7 +38,7 @@ impl Place {
         Place {
             applied,
             membership,
-            membership_json: None,
+            membership_json: String::new(),
         }
     }
 }
@@ -73,10 +72,10 @@ enum MemberRecord {
 }
 
 #[derive(Serialize, Deserialize)]
-struct PlaceRecord<M> {
+struct PlaceRecord {
     applied: Option<LogIdRecord>,
     membership_at: Option<LogIdRecord>,
-    membership: M,
+    membership: MembershipRecord,
 }
 
 pub(super) fn invalid(what: impl std::fmt::Display) -> io::Error {
@@ -170,20 +169,28 @@ pub(super) fn read_vote(bytes: &[u8]) -> io::Result<VoteOf<TypeConfig>> {
     })
 }
 
+/// Writes a [`PlaceRecord`] by hand, because only `applied` changes from group to group.
 pub(super) fn place(place: &mut Place) -> io::Result<Bytes> {
     let Place {
         applied,
         membership,
         membership_json,
     } = place;
-    if membership_json.is_none() {
-        *membership_json = Some(to_raw_value(&membership_record(membership.membership()))?);
+    if membership_json.is_empty() {
+        let at = serde_json::to_string(&membership.log_id().as_ref().map(log_id_record))?;
+        let nodes = serde_json::to_string(&membership_record(membership.membership()))?;
+        *membership_json = format!(r#","membership_at":{at},"membership":{nodes}}}"#);
     }
-    to_json(&PlaceRecord {
-        applied: applied.as_ref().map(log_id_record),
-        membership_at: membership.log_id().as_ref().map(log_id_record),
-        membership: membership_json,
-    })
+    let mut out: Vec<u8> = Vec::with_capacity(100 + membership_json.len());
+    out.put_slice(br#"{"applied":"#);
+    match applied.as_ref().map(log_id_record) {
+        Some(LogIdRecord { term, node, index }) => {
+            write!(out, r#"{{"term":{term},"node":{node},"index":{index}}}"#)?;
+        }
+        None => out.put_slice(b"null"),
+    }
+    out.put_slice(membership_json.as_bytes());
+    Ok(out.into())
 }
 
 pub(super) fn read_place(bytes: &[u8]) -> io::Result<Place> {
@@ -267,4 +274,34 @@ fn to_json(value: &impl Serialize) -> io::Result<Bytes> {
 
 fn from_json<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> io::Result<T> {
     serde_json::from_slice(bytes).map_err(invalid)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_place_has_the_bytes_of_its_record() {
+        let id = |index: u64| {
+            log_id_from(&LogIdRecord {
+                term: 2,
+                node: 1,
+                index,
+            })
+        };
+        let nodes = BTreeMap::from([(1_u64, RegionNode::default())]);
+        let membership = Membership::new(vec![BTreeSet::from([1_u64])], nodes).unwrap();
+        let formed = Place::new(None, StoredMembership::new(Some(id(3)), membership));
+        for mut one in [Place::default(), formed] {
+            for applied in [None, Some(id(4)), Some(id(u64::MAX))] {
+                one.applied = applied;
+                let record = PlaceRecord {
+                    applied: applied.as_ref().map(log_id_record),
+                    membership_at: one.membership.log_id().as_ref().map(log_id_record),
+                    membership: membership_record(one.membership.membership()),
+                };
+                assert_eq!(place(&mut one).unwrap(), to_json(&record).unwrap());
+            }
+        }
+    }
 }
