@@ -14,6 +14,8 @@ use super::{Client, Pending};
 const REQUESTS_MAX: usize = 1024;
 /// Bytes of requests in one command; the last one may go beyond. A command is sent to followers, and applied, whole.
 const COMMAND_BYTES: usize = 1 << 20;
+/// Most lanes last for one command, and would otherwise grow several times.
+const LANE_CAPACITY: usize = 16;
 
 #[derive(Default)]
 pub(super) struct FairQueue {
@@ -147,10 +149,10 @@ impl FairQueue {
 
 impl Lane {
     fn of(write: Pending) -> Lane {
-        Lane {
-            collection: collection_of(&write.request).cloned(),
-            writes: VecDeque::from([write]),
-        }
+        let collection = collection_of(&write.request).cloned();
+        let mut writes = VecDeque::with_capacity(LANE_CAPACITY);
+        writes.push_back(write);
+        Lane { collection, writes }
     }
 }
 
