@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use opentelemetry::KeyValue;
-use opentelemetry::metrics::{BoundHistogram, Counter, Histogram, Meter};
+use opentelemetry::metrics::{BoundCounter, BoundHistogram, Counter, Histogram, Meter};
 
 use super::names::{MadeOnce, made_once};
 
@@ -29,7 +29,8 @@ pub(super) struct Instruments {
     pub(super) merge_failures: Counter<u64>,
     pub(super) expired: Counter<u64>,
     pub(super) resolution: Histogram<f64>,
-    pub(super) entries: Counter<u64>,
+    /// Indexed by `EntryResult`, and keyed by link.
+    pub(super) entries: [Counters<String>; 4],
     pub(super) visibility: Series<String>,
     pub(super) causal_wait: Series<String>,
     pub(super) rtt: Histogram<f64>,
@@ -39,7 +40,7 @@ pub(super) struct Instruments {
     pub(super) redis: Series<[&'static str; 2]>,
     pub(super) redis_errors: Counter<u64>,
     pub(super) ephemeral: Counter<u64>,
-    pub(super) access: Counter<u64>,
+    pub(super) access: Counters<[&'static str; 2]>,
     pub(super) request_duration: Series<(u16, &'static str, &'static str)>,
 }
 
@@ -72,8 +73,39 @@ impl<K: Ord> Series<K> {
     }
 }
 
+/// Like [`Series`], for a counter.
+pub(super) struct Counters<K> {
+    counter: Counter<u64>,
+    bound: MadeOnce<K, BoundCounter<u64>>,
+}
+
+impl<K: Ord> Counters<K> {
+    fn of(counter: Counter<u64>) -> Self {
+        let bound = MadeOnce::default();
+        Counters { counter, bound }
+    }
+
+    pub(super) fn add<Q, const N: usize>(
+        &self,
+        key: &Q,
+        attributes: impl FnOnce() -> [KeyValue; N],
+        count: u64,
+    ) where
+        K: Borrow<Q>,
+        Q: ToOwned<Owned = K> + Ord + ?Sized,
+    {
+        made_once(&self.bound, key, || self.counter.bind(&attributes())).add(count);
+    }
+}
+
 impl Instruments {
     pub(super) fn new(meter: &Meter) -> Instruments {
+        let entries = counter(
+            meter,
+            "atoll.replication.entries",
+            "{entry}",
+            "Entries received over the replication link, by result.",
+        );
         Instruments {
             conflicts: counter(
                 meter,
@@ -123,12 +155,7 @@ impl Instruments {
                 "Time from detecting a conflict to resolving it.",
                 &MINUTES,
             ),
-            entries: counter(
-                meter,
-                "atoll.replication.entries",
-                "{entry}",
-                "Entries received over the replication link, by result.",
-            ),
+            entries: std::array::from_fn(|_| Counters::of(entries.clone())),
             visibility: Series::of(wait(
                 meter,
                 "atoll.replication.visibility",
@@ -177,12 +204,12 @@ impl Instruments {
                 "{command}",
                 "Failed Redis commands, by error code.",
             ),
-            access: counter(
+            access: Counters::of(counter(
                 meter,
                 "atoll.access.requests",
                 "{request}",
                 "Requests to a store that has users, by authentication method and outcome.",
-            ),
+            )),
             ephemeral: counter(
                 meter,
                 "atoll.ephemeral.messages",

@@ -299,9 +299,11 @@ impl Metrics {
     /// Entries came over `link` (`source:target`), with this result.
     pub fn entries(&self, link: &str, result: EntryResult, count: u64) {
         if let Some((instruments, names)) = self.shown() {
-            let [from, to] = names.link(link);
-            let attributes = [from, to, KeyValue::new("result", result.name())];
-            instruments.entries.add(count, &attributes);
+            let attributes = || {
+                let [from, to] = names.link(link);
+                [from, to, KeyValue::new("result", result.name())]
+            };
+            instruments.entries[result as usize].add(link, attributes, count);
         }
     }
 
@@ -381,8 +383,8 @@ impl Metrics {
     /// A request was `allowed`, `unauthorized`, `forbidden` or `limited`.
     pub fn access(&self, by: &'static str, outcome: &'static str) {
         if let Some((instruments, _)) = self.shown() {
-            let attributes = [KeyValue::new("by", by), KeyValue::new("outcome", outcome)];
-            instruments.access.add(1, &attributes);
+            let attributes = || [KeyValue::new("by", by), KeyValue::new("outcome", outcome)];
+            instruments.access.add(&[by, outcome], attributes, 1);
         }
     }
 
