@@ -37,11 +37,11 @@ pub(crate) fn tag_header(tag: u128) -> Option<HeaderValue> {
 
 /// As `{tag:032x}`, at a fraction of its cost: every read has a tag.
 fn digits(tag: u128) -> [u8; 32] {
-    let mut digits = [0; 32];
+    const HEX: &[u8; 16] = b"0123456789abcdef";
+    let mut digits = [0_u8; 32];
     for (pair, byte) in digits.chunks_exact_mut(2).zip(tag.to_be_bytes()) {
-        pair.copy_from_slice(
-            &[byte >> 4, byte & 15].map(|half| b"0123456789abcdef"[usize::from(half)]),
-        );
+        pair[0] = HEX[usize::from(byte >> 4)];
+        pair[1] = HEX[usize::from(byte & 15)];
     }
     digits
 }

@@ -3,6 +3,8 @@
 //! headers → key and collection → body → [`Action`], checked → `Data::write` → receipt.
 //! Nothing is proposed before everything that can be checked has been.
 
+use std::fmt::Write as _;
+
 use axum::body::Body;
 use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
@@ -14,7 +16,7 @@ use atoll_core::intent::{Action, Intent};
 use atoll_core::permission::Verb;
 use atoll_core::selector::WriteCondition;
 use atoll_core::token::TokenKind;
-use atoll_core::{CollectionName, CollectionSpec, Dot, Key, Value, expiry};
+use atoll_core::{CollectionName, CollectionSpec, Key, Value, expiry};
 use atoll_store::Catalog;
 
 use super::head::Head;
@@ -350,10 +352,11 @@ pub(crate) fn receipt(http: &V1, committed: &Receipt, more: &str) -> Response {
         home,
     } = committed;
     let session = session::token(http, TokenKind::Session, &written.session);
-    let dot = written
-        .entry
-        .map(|(dot, _)| Dot::to_string(&dot))
-        .unwrap_or_default();
+    let mut dot = String::with_capacity(40);
+    if let Some((entry, _)) = &written.entry {
+        // Writing to a string cannot fail.
+        let _ = write!(dot, "{entry}");
+    }
     let mut text = String::with_capacity(128 + session.len() + more.len());
     for part in [
         r#"{"dot":""#,
