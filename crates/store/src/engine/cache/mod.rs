@@ -3,6 +3,7 @@
 //! Every read returns what the engine would return, provided that all commits pass through the cache.
 //! Every method that an engine overrides must be forwarded here.
 
+mod doorkeeper;
 mod group;
 mod table;
 #[cfg(test)]
@@ -238,8 +239,11 @@ impl Read for View<'_> {
             return Ok(value);
         }
         let value = self.stored.get(family, key)?;
-        self.table
-            .fill_record(self.version, family, key, value.as_ref());
+        // Each new key is looked up once before it is written, and many are never read.
+        if value.is_some() || self.table.absences.admits(key) {
+            self.table
+                .fill_record(self.version, family, key, value.as_ref());
+        }
         Ok(value)
     }
 

@@ -15,6 +15,7 @@ use quick_cache::{Equivalent, Weighter};
 use twox_hash::XxHash3_128;
 
 use super::ITEM_BYTES_MAX;
+use super::doorkeeper::Doorkeeper;
 use super::group::{self, Group, Write};
 use crate::engine::{Batch, Change, Decoded, Family};
 
@@ -28,6 +29,8 @@ pub(super) struct Table {
     shards: Vec<Mutex<Shard>>,
     version: AtomicU64,
     committing: Mutex<()>,
+    /// The records that recent lookups did not find.
+    pub(super) absences: Doorkeeper,
 }
 
 /// Counts the starts and ends of commits. It is odd during a commit, and after a failed one.
@@ -51,6 +54,7 @@ impl Table {
             shards: (0..SHARDS).map(|_| Mutex::new(shard())).collect(),
             version: AtomicU64::new(0),
             committing: Mutex::new(()),
+            absences: Doorkeeper::new(capacity_bytes),
         }
     }
 

@@ -140,9 +140,21 @@ fn reads_and_snapshots_equal_the_engines_after_any_commits() {
 }
 
 #[test]
+fn a_new_key_is_cached_only_when_it_is_read_again() {
+    let (_, engine) = engines(1 << 20);
+    assert_eq!(get(&*engine, ROOT), None);
+    engine.commit(&puts(&[ROOT], b"new")).unwrap();
+    assert_eq!(engine.figures().cache_bytes, 0);
+    assert_eq!(get(&*engine, ROOT).unwrap(), "new");
+    assert!(engine.figures().cache_bytes > 0);
+}
+
+#[test]
 fn absent_records_are_cached_and_commits_write_through() {
     let (disk, engine) = engines(1 << 20);
-    assert_eq!(get(&*engine, ROOT), None);
+    for _ in 0..2 {
+        assert_eq!(get(&*engine, ROOT), None);
+    }
     disk.commit(&puts(&[ROOT], b"disk")).unwrap();
     assert_eq!(get(&*engine, ROOT), None);
     engine.commit(&puts(&[ROOT], b"new")).unwrap();
@@ -210,13 +222,14 @@ fn a_key_that_was_decoded_during_a_commit_is_not_cached() {
 #[test]
 fn scans_and_imports_do_not_evict_a_hot_key() {
     let (disk, engine) = engines(256 << 10);
-    for _ in 0..3 {
+    for _ in 0..4 {
         assert_eq!(get(&*engine, ROOT), None);
     }
     disk.commit(&puts(&[ROOT], b"1")).unwrap();
     for number in 0..10_000 {
         let key = format!("d\0{number}\0\x01");
-        assert_eq!(get(&*engine, key.as_bytes()), None);
+        disk.commit(&puts(&[key.as_bytes()], b"0")).unwrap();
+        assert_eq!(get(&*engine, key.as_bytes()).unwrap(), "0");
         engine.commit(&puts(&[key.as_bytes()], b"1")).unwrap();
     }
     assert_eq!(values(&*engine, b"d").len(), 10_000);
