@@ -5,9 +5,11 @@
 
 use bytes::Bytes;
 use prost::Message;
+use prost::encoding::{self, WireType};
 
 use atoll_core::content::{Class, Content, Value};
 use atoll_core::counter::{Contribution, Counter, Discount, Fraction, Position};
+use atoll_core::provenance::Provenance;
 use atoll_core::slot::{ConflictMark, HistoryEnd, Partner, Slot, Version};
 use atoll_core::wire::{pb, read_all};
 use atoll_core::{Dot, ReplicaId, Timestamp};
@@ -21,6 +23,9 @@ const KIND: &str = "slot";
 
 /// The format byte of a record with a checksum.
 const CHECKED: u8 = 2;
+/// The first field of [`SlotPb`], and the last of [`VersionPb`].
+const SIBLINGS_TAG: u32 = 1;
+const PROVENANCE_TAG: u32 = 9;
 
 /// The bytes of a slot before level 7.
 #[must_use]
@@ -35,14 +40,68 @@ pub fn encode_checked(slot: &Slot) -> Vec<u8> {
     let mut out = Vec::with_capacity(5 + message.encoded_len());
     out.push(CHECKED);
     message.encode(&mut out).expect("a Vec grows");
-    let sum = crc32c::crc32c(&out);
-    out.extend(if slot.is_damaged { !sum } else { sum }.to_le_bytes());
+    append_checksum(slot, &mut out);
     out
 }
 
+/// Encodes many slots with one buffer. The slots of an operation share their provenance, so that is encoded only when it changes.
+#[derive(Default)]
+pub(crate) struct Encoder {
+    record: Vec<u8>,
+    provenance: Provenance,
+    /// The encoded field of `provenance`. The default has none.
+    field: Vec<u8>,
+}
+
+impl Encoder {
+    /// The bytes of [`encode_checked`], or else those of [`encode`].
+    pub(crate) fn encode(&mut self, slot: &Slot, has_checksum: bool) -> &[u8] {
+        self.record.clear();
+        self.record
+            .push(if has_checksum { CHECKED } else { super::FORMAT });
+        for version in &slot.siblings {
+            if version.provenance != self.provenance {
+                self.provenance.clone_from(&version.provenance);
+                self.field.clear();
+                if let Some(message) = provenance::to_pb(&version.provenance) {
+                    encoding::message::encode(PROVENANCE_TAG, &message, &mut self.field);
+                }
+            }
+            let head = version_to_pb(version, None);
+            let length = head.encoded_len() + self.field.len();
+            // The margin usually holds the rest of the slot, so that a long value is not moved.
+            self.record
+                .reserve(length + slot.inline_history.len() + 128);
+            encoding::encode_key(SIBLINGS_TAG, WireType::LengthDelimited, &mut self.record);
+            encoding::encode_varint(length as u64, &mut self.record);
+            head.encode_raw(&mut self.record);
+            self.record.extend_from_slice(&self.field);
+        }
+        with_siblings(slot, Vec::new()).encode_raw(&mut self.record);
+        if has_checksum {
+            append_checksum(slot, &mut self.record);
+        }
+        &self.record
+    }
+}
+
+fn append_checksum(slot: &Slot, record: &mut Vec<u8>) {
+    let sum = crc32c::crc32c(record.as_slice());
+    let stored = if slot.is_damaged { !sum } else { sum };
+    record.extend_from_slice(&stored.to_le_bytes());
+}
+
 fn to_pb(slot: &Slot) -> SlotPb {
+    let siblings = slot
+        .siblings
+        .iter()
+        .map(|version| version_to_pb(version, provenance::to_pb(&version.provenance)));
+    with_siblings(slot, siblings.collect())
+}
+
+fn with_siblings(slot: &Slot, siblings: Vec<VersionPb>) -> SlotPb {
     let Slot {
-        siblings,
+        siblings: _,
         history,
         inline_history,
         counter,
@@ -51,7 +110,7 @@ fn to_pb(slot: &Slot) -> SlotPb {
         is_damaged: _,
     } = slot;
     SlotPb {
-        siblings: siblings.iter().map(version_to_pb).collect(),
+        siblings,
         history: history
             .iter()
             .map(|end| HistoryEndPb {
@@ -212,13 +271,13 @@ pub(crate) fn partner_from_pb(partner: &PartnerPb) -> Partner {
     }
 }
 
-fn version_to_pb(version: &Version) -> VersionPb {
+fn version_to_pb(version: &Version, provenance: Option<ProvenancePb>) -> VersionPb {
     let Version {
         dot,
         time,
         content,
         creates,
-        provenance,
+        provenance: _,
         conflict,
     } = version;
     let (media, data) = match content {
@@ -237,7 +296,7 @@ fn version_to_pb(version: &Version) -> VersionPb {
         data,
         creates: *creates,
         mark: mark_to_pb(conflict),
-        provenance: provenance::to_pb(provenance),
+        provenance,
     }
 }
 
@@ -480,7 +539,6 @@ struct DiscountPb {
 mod tests {
     use super::*;
     use crate::records::checks::{self, dot, hex, holds};
-    use atoll_core::provenance::Provenance;
     use proptest::prelude::*;
 
     fn check(slot: &Slot) -> String {
@@ -635,6 +693,17 @@ mod tests {
     fn every_slot_comes_back() {
         holds(&checks::slots(), |slot| {
             prop_assert_eq!(decode(encode(&slot).into()), Ok(slot));
+            Ok(())
+        });
+    }
+
+    #[test]
+    fn an_encoder_writes_the_same_bytes_after_any_other_slot() {
+        let shared = std::cell::RefCell::new(Encoder::default());
+        holds(&checks::slots(), |slot| {
+            let mut encoder = shared.borrow_mut();
+            prop_assert_eq!(encoder.encode(&slot, false).to_vec(), encode(&slot));
+            prop_assert_eq!(encoder.encode(&slot, true).to_vec(), encode_checked(&slot));
             Ok(())
         });
     }

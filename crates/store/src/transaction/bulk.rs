@@ -54,6 +54,7 @@ impl Transaction<'_> {
         let mut key = slot_key::encode(root);
         let (root_bytes, mut existing) = (key.len(), 0);
         let (mut batch, mut moved) = (Batch::new(), Vec::new());
+        let mut encoder = slot::Encoder::default();
         for (tried, position) in order.into_iter().enumerate() {
             key.truncate(root_bytes);
             key.extend_from_slice(paths[position].as_bytes());
@@ -67,12 +68,8 @@ impl Transaction<'_> {
                 continue;
             }
             let new = make(position);
-            let record = if self.slots.get_mut().has_checksums {
-                slot::encode_checked(&new)
-            } else {
-                slot::encode(&new)
-            };
-            batch.put(Family::State, &key, &record);
+            let record = encoder.encode(&new, self.slots.get_mut().has_checksums);
+            batch.put(Family::State, &key, record);
             moved.extend(Moved::of(None, paths[position], &new));
             inserted[position] = true;
             if batch.size_bytes() >= PART_BYTES {

@@ -300,6 +300,7 @@ impl Slots {
 
     /// Encodes what has changed since the last time. In key order, which RocksDB inserts fastest.
     pub(super) fn write(&mut self, batch: &mut Batch) {
+        let mut encoder = slot::Encoder::default();
         for &place in self.places.values() {
             let Cached {
                 key,
@@ -311,10 +312,11 @@ impl Slots {
             let Some(slot) = slot.as_ref().filter(|_| *changed != Change::None) else {
                 continue;
             };
-            match std::mem::replace(changed, Change::None) {
-                _ if slot.is_empty() => batch.delete(Family::State, key),
-                Change::Checked => batch.put(Family::State, key, &slot::encode_checked(slot)),
-                Change::Plain | Change::None => batch.put(Family::State, key, &slot::encode(slot)),
+            let has_checksum = std::mem::replace(changed, Change::None) == Change::Checked;
+            if slot.is_empty() {
+                batch.delete(Family::State, key);
+            } else {
+                batch.put(Family::State, key, encoder.encode(slot, has_checksum));
             }
             let now = slot.next_expiry();
             if let Some(before) = expires.filter(|_| *expires != now) {
