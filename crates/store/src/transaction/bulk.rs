@@ -50,6 +50,7 @@ impl Transaction<'_> {
         let [first, last] = [order[0], order[order.len() - 1]]
             .map(|position| slot_key::encode(&root.at(paths[position].clone())));
         let is_vacant = self.is_vacant(Family::State, &first, Bound::Included(&last[..]))?;
+        let is_unread = !self.slots.get_mut().has_any(&first, &last);
 
         let mut key = slot_key::encode(root);
         let (root_bytes, mut existing) = (key.len(), 0);
@@ -58,7 +59,7 @@ impl Transaction<'_> {
         for (tried, position) in order.into_iter().enumerate() {
             key.truncate(root_bytes);
             key.extend_from_slice(paths[position].as_bytes());
-            let is_absent = self.slots.get_mut().forget_if_absent(&key)
+            let is_absent = (is_unread || self.slots.get_mut().forget_if_absent(&key))
                 && (is_vacant || self.base.get(Family::State, &key)?.is_none());
             if !is_absent {
                 existing += 1;

@@ -163,6 +163,14 @@ impl Slots {
         cached.scanned = cached.slot.is_none().then_some(record);
     }
 
+    /// Whether it has met a slot from `first` to `last`, both included.
+    pub(super) fn has_any(&self, first: &[u8], last: &[u8]) -> bool {
+        self.places
+            .range::<[u8], _>((Bound::Included(first), Bound::Included(last)))
+            .next()
+            .is_some()
+    }
+
     /// Before a slot is written past this cache. Returns `false`, and forgets nothing, if the slot has changed or is known to exist.
     pub(super) fn forget_if_absent(&mut self, key: &[u8]) -> bool {
         let Some(&place) = self.places.get(key) else {
