@@ -2,7 +2,8 @@
 //!
 //! Invariant: each family is a list of sorted runs, oldest first, and the newest record of a key counts.
 
-use std::ops::{Bound, ControlFlow, Range};
+use std::cmp::Ordering;
+use std::ops::{Bound, Range};
 
 use bytes::Bytes;
 
@@ -46,9 +47,8 @@ impl Runs {
             let removed = run.positions(range);
             if !removed.is_empty() {
                 let old = std::mem::take(run);
-                for position in (0..removed.start).chain(removed.end..old.keys.len()) {
-                    run.push(old.key(position), &[old.value(position)]);
-                }
+                run.extend(&old, 0..removed.start);
+                run.extend(&old, removed.end..old.keys.len());
             }
         }
     }
@@ -85,11 +85,14 @@ impl Run {
     }
 
     fn value(&self, position: usize) -> &[u8] {
-        let end = self
-            .keys
-            .get(position + 1)
-            .map_or(self.bytes.len(), |next| next.start);
-        &self.bytes[self.keys[position].end..end]
+        &self.bytes[self.keys[position].end..self.offset(position + 1)]
+    }
+
+    /// Where a record starts, or the end of the last one.
+    fn offset(&self, position: usize) -> usize {
+        self.keys
+            .get(position)
+            .map_or(self.bytes.len(), |key| key.start)
     }
 
     /// The number of smaller keys.
@@ -116,12 +119,41 @@ impl Run {
             bytes: Vec::with_capacity(older.bytes.len() + newer.bytes.len()),
             keys: Vec::with_capacity(older.keys.len() + newer.keys.len()),
         };
-        let mut unread = [older, newer].map(|run| (run, 0..run.keys.len()));
-        visit_merged(&mut unread, Direction::Forward, &mut |key, value| {
-            merged.push(key, &[value]);
-            ControlFlow::Continue(())
-        });
+        let (mut old, mut new) = (0_usize, 0_usize);
+        while old < older.keys.len() && new < newer.keys.len() {
+            match older.key(old).cmp(newer.key(new)) {
+                Ordering::Less => old = merged.extend_below(older, old, newer.key(new)),
+                Ordering::Greater => new = merged.extend_below(newer, new, older.key(old)),
+                Ordering::Equal => old += 1,
+            }
+        }
+        merged.extend(older, old..older.keys.len());
+        merged.extend(newer, new..newer.keys.len());
         merged
+    }
+
+    /// Copies the record at `start`, and the following ones below `limit`. Returns the next position.
+    /// The slots of a key are neighbours, so an exponential search saves most comparisons.
+    fn extend_below(&mut self, other: &Run, start: usize, limit: &[u8]) -> usize {
+        let (mut end, mut step) = (start + 1, 1_usize);
+        while end + step <= other.keys.len() && other.key(end + step - 1) < limit {
+            end += step;
+            step *= 2;
+        }
+        let unknown = &other.keys[end..other.keys.len().min(end + step - 1)];
+        end += unknown.partition_point(|key| other.bytes[key.clone()] < *limit);
+        self.extend(other, start..end);
+        end
+    }
+
+    fn extend(&mut self, other: &Run, positions: Range<usize>) {
+        let (from, to) = (other.offset(positions.start), other.offset(positions.end));
+        let base = self.bytes.len();
+        self.bytes.extend_from_slice(&other.bytes[from..to]);
+        for key in &other.keys[positions] {
+            self.keys
+                .push(key.start - from + base..key.end - from + base);
+        }
     }
 }
 
@@ -150,6 +182,42 @@ fn visit_merged(unread: &mut [(&Run, Range<usize>)], direction: Direction, visit
             && visit(key, unread[number].0.value(position)).is_break()
         {
             return;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use atoll_dice::Dice;
+
+    use super::*;
+
+    #[test]
+    fn a_merge_keeps_the_newer_record_of_each_key_in_order() {
+        for seed in 0..300 {
+            let (mut dice, mut model) = (Dice::new(seed), BTreeMap::<Vec<u8>, Vec<u8>>::new());
+            let [older, newer] = [1_u8, 2].map(|age| {
+                let (mut run, mut is_present) = (Run::default(), false);
+                for key in 0..100_u8 {
+                    is_present ^= dice.one_in(12);
+                    if is_present {
+                        let value = vec![age; dice.index(4)];
+                        run.push(&[key], &[value.as_slice()]);
+                        model.insert(vec![key], value);
+                    }
+                }
+                run
+            });
+            let merged = Run::merged(&older, &newer);
+            let records = (0..merged.keys.len())
+                .map(|at| (merged.key(at).to_vec(), merged.value(at).to_vec()));
+            assert_eq!(
+                Vec::from_iter(records),
+                Vec::from_iter(model),
+                "seed {seed}"
+            );
         }
     }
 }
