@@ -193,14 +193,22 @@ impl Stage {
 
     /// Adds all its changes to a batch.
     pub(crate) fn into_batch(self, batch: &mut Batch) -> Result<(), EngineError> {
-        self.replay(&mut |part| {
-            batch.extend(&part);
-            Ok(())
-        })
+        self.copy_into(batch, usize::MAX, &mut |_| Ok(()))
     }
 
     pub(super) fn replay(&self, sink: &mut Sink<'_>) -> Result<(), EngineError> {
         let mut part = Batch::new();
+        self.copy_into(&mut part, PAGE_BYTES, sink)?;
+        sink(part)
+    }
+
+    /// Adds its changes to `part`, which moves into `sink` whenever it has reached `bytes_max`.
+    fn copy_into(
+        &self,
+        part: &mut Batch,
+        bytes_max: usize,
+        sink: &mut Sink<'_>,
+    ) -> Result<(), EngineError> {
         for KeyRange { family, from, to } in &self.deleted {
             part.delete_range(*family, from, to);
         }
@@ -221,7 +229,7 @@ impl Stage {
                             Some(value) => part.put(family, key, value),
                             None => part.delete(family, key),
                         }
-                        full_at = (part.size_bytes() >= PAGE_BYTES).then(|| key.to_vec());
+                        full_at = (part.size_bytes() >= bytes_max).then(|| key.to_vec());
                         flow(full_at.is_none())
                     },
                 )?;
@@ -229,10 +237,10 @@ impl Stage {
                     break;
                 }
                 after = full_at;
-                sink(std::mem::take(&mut part))?;
+                sink(std::mem::take(part))?;
             }
         }
-        sink(part)
+        Ok(())
     }
 }
 
