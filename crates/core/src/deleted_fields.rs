@@ -8,7 +8,7 @@
 //! Counting rewrites the fields. The origin therefore asks for it only if a write can still be concurrent with one of them.
 
 use crate::content::Content;
-use crate::entry::{Entry, Operation, SlotWrite};
+use crate::entry::{Entry, Operation};
 use crate::extent::write_work;
 use crate::level::Level;
 use crate::path::Path;
@@ -105,14 +105,6 @@ fn deleted_objects(operation: &Operation) -> Vec<Path> {
     if operation.lineage.is_none() {
         return Vec::new();
     }
-    let paths = operation.writes.stream().filter_map(|write| match &*write {
-        SlotWrite::Assign {
-            path,
-            content,
-            births,
-            ..
-        } if *content != Content::Object && !births.is_empty() => Some(path.clone()),
-        _ => None,
-    });
-    paths.collect()
+    let deletes = operation.writes.object_deletes();
+    deletes.map(|write| write.path().clone()).collect()
 }

@@ -11,6 +11,7 @@ use bytes::{Buf as _, Bytes};
 use prost::Message;
 
 use super::pb;
+use crate::content::Content;
 use crate::entry::SlotWrite;
 use crate::path::Path;
 
@@ -36,13 +37,20 @@ pub struct SlotWrites {
 struct Packed {
     bytes: Bytes,
     count: usize,
-    stores_only_versions: bool,
+    contents: Contents,
     first: SlotWrite,
     last: SlotWrite,
     /// The offsets of the writes, ordered by path.
     by_path: OnceLock<Vec<usize>>,
     additions: OnceLock<u32>,
     unpacked: OnceLock<Vec<SlotWrite>>,
+}
+
+/// The rare kinds of writes that a packed list may contain. A search for an absent kind decodes nothing.
+#[derive(Clone, Copy, Default)]
+struct Contents {
+    non_versions: bool,
+    object_deletes: bool,
 }
 
 /// Writes that are encoded as they are made.
@@ -157,10 +165,21 @@ impl SlotWrites {
         let has_none = self
             .packed
             .as_ref()
-            .is_some_and(|packed| packed.stores_only_versions);
+            .is_some_and(|packed| !packed.contents.non_versions);
         self.stream()
             .take(if has_none { 0 } else { usize::MAX })
             .filter(|write| !stores_version(write))
+    }
+
+    /// The writes that delete an object, or replace it with a value.
+    pub(crate) fn object_deletes(&self) -> impl Iterator<Item = Cow<'_, SlotWrite>> {
+        let has_none = self
+            .packed
+            .as_ref()
+            .is_some_and(|packed| !packed.contents.object_deletes);
+        self.stream()
+            .take(if has_none { 0 } else { usize::MAX })
+            .filter(|write| deletes_object(write))
     }
 
     /// The number of additions to counters. Packed writes are decoded for this only once.
@@ -201,7 +220,9 @@ impl SlotWrites {
             *self = SlotWrites::from_packed(
                 bytes.into_boxed_slice().into(),
                 count,
-                self.decoded.iter().all(stores_version),
+                self.decoded
+                    .iter()
+                    .fold(Contents::default(), Contents::with),
                 first.clone(),
                 last.clone(),
             );
@@ -227,7 +248,7 @@ impl SlotWrites {
         let bytes = Bytes::from(more.bytes);
         let ends = [0, more.last].map(|offset| next_write(&mut bytes.slice(offset..)));
         if let [Some(first), Some(last)] = ends {
-            *self = SlotWrites::from_packed(bytes, more.count, false, first, last);
+            *self = SlotWrites::from_packed(bytes, more.count, Contents::UNKNOWN, first, last);
         }
     }
 
@@ -243,10 +264,10 @@ impl SlotWrites {
         }
         let start = message.len() - rest.len();
         let (first, mut last, mut count) = (next_write(&mut rest)?, None, 1);
-        let mut stores_only_versions = stores_version(&first);
+        let mut contents = Contents::default().with(&first);
         while rest.first() == Some(&WRITES_KEY) {
             let write = next_write(&mut rest)?;
-            stores_only_versions &= stores_version(&write);
+            contents = contents.with(&write);
             last = Some(write);
             count += 1;
         }
@@ -258,7 +279,7 @@ impl SlotWrites {
             return None;
         }
         Some((
-            SlotWrites::from_packed(bytes, count, stores_only_versions, first, last),
+            SlotWrites::from_packed(bytes, count, contents, first, last),
             others,
         ))
     }
@@ -266,14 +287,14 @@ impl SlotWrites {
     fn from_packed(
         bytes: Bytes,
         count: usize,
-        stores_only_versions: bool,
+        contents: Contents,
         first: SlotWrite,
         last: SlotWrite,
     ) -> SlotWrites {
         let packed = Packed {
             bytes,
             count,
-            stores_only_versions,
+            contents,
             first,
             last,
             by_path: OnceLock::new(),
@@ -331,6 +352,20 @@ impl Packed {
     }
 }
 
+impl Contents {
+    const UNKNOWN: Contents = Contents {
+        non_versions: true,
+        object_deletes: true,
+    };
+
+    fn with(self, write: &SlotWrite) -> Contents {
+        Contents {
+            non_versions: self.non_versions || !stores_version(write),
+            object_deletes: self.object_deletes || deletes_object(write),
+        }
+    }
+}
+
 impl EncodedWrites {
     pub(crate) fn push(&mut self, write: &SlotWrite) {
         self.last = self.bytes.len();
@@ -345,6 +380,10 @@ fn encode_write(write: &SlotWrite, bytes: &mut Vec<u8>) {
 
 fn stores_version(write: &SlotWrite) -> bool {
     matches!(write, SlotWrite::Assign { .. } | SlotWrite::Mark { .. })
+}
+
+fn deletes_object(write: &SlotWrite) -> bool {
+    matches!(write, SlotWrite::Assign { content, births, .. } if *content != Content::Object && !births.is_empty())
 }
 
 /// Splits off a length-delimited field with a key of one byte, and returns its content.
@@ -424,9 +463,12 @@ impl fmt::Debug for SlotWrites {
 
 #[cfg(test)]
 mod tests {
+    use crate::provenance::{Births, Keeps};
     use crate::state::SlotName;
     use crate::wire::{decode_entry, encode_entry};
-    use crate::{Entry, Level, Operation, Path, ReplicaId, SlotWrite, Timestamp, VersionVector};
+    use crate::{
+        Content, Dot, Entry, Level, Operation, Path, ReplicaId, SlotWrite, Timestamp, VersionVector,
+    };
 
     #[test]
     fn a_large_entry_stays_packed_and_keeps_its_bytes_and_meaning() {
@@ -466,6 +508,32 @@ mod tests {
 
         entry.operations[0].writes.pack();
         assert!(encode_entry(&entry) == frame);
+    }
+
+    #[test]
+    fn packed_writes_report_a_deleted_object_at_any_position() {
+        for deleted in 0..=10_u8 {
+            let write = |n: u8| SlotWrite::Assign {
+                path: Path::root().child(&[n]),
+                content: if n == deleted {
+                    Content::Tombstone
+                } else {
+                    Content::Object
+                },
+                clear: false,
+                creates: false,
+                births: Births::from_iter([Dot::new(ReplicaId(1), 1)]),
+                keeps: Keeps::Nothing,
+            };
+            let mut packed: super::SlotWrites = (0..10_u8).map(write).collect();
+            packed.pack();
+            let (received, _) = super::SlotWrites::split(packed.packed_bytes().unwrap()).unwrap();
+            let mut rebuilt = packed.clone();
+            rebuilt.surround(None, Vec::new());
+            for writes in [packed, received, rebuilt] {
+                assert_eq!(writes.object_deletes().count(), usize::from(deleted < 10));
+            }
+        }
     }
 
     #[test]
