@@ -85,6 +85,9 @@ fn set_ops(fields: Fields) -> Result<SetOps, Rejection> {
 }
 
 pub(super) fn check_disjoint(added: &[Json], removed: &[Json]) -> Result<(), Rejection> {
+    if removed.is_empty() {
+        return Ok(());
+    }
     // At every level: `1.0` may go and `1` come in one write, and the element stays.
     let canonical = |e| element::text(e, Level::FIRST);
     let removed: BTreeSet<String> = removed.iter().map(canonical).collect();
