@@ -8,7 +8,7 @@ mod indexed;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-pub use self::indexed::IndexedEntry;
+pub use self::indexed::{FoundWrite, IndexedEntry, Scope};
 use crate::agreement::Statement;
 use crate::content::{Content, Value};
 use crate::counter::{Floor, Fraction};

@@ -18,7 +18,7 @@ pub use self::additions::{Addition, additions, additions_in, uncounted};
 pub use self::restores::Generation;
 pub(crate) use self::versions::is_mark;
 use crate::counter::Discount;
-use crate::entry::{Entry, IndexedEntry, Operation, SlotWrite};
+use crate::entry::{Entry, IndexedEntry, Operation, Scope, SlotWrite};
 use crate::hlc::Timestamp;
 use crate::ids::{CollectionName, Dot};
 use crate::merge::copies::Copies;
@@ -79,6 +79,7 @@ pub trait TwinState: ReadState {
     fn read_entry<T>(
         &self,
         dot: Dot,
+        scope: Scope<'_>,
         read: impl FnOnce(&IndexedEntry) -> T,
     ) -> Result<Option<T>, Self::Error>;
 

@@ -12,6 +12,7 @@ mod bulk_remove;
 mod deferred;
 mod due;
 mod entries;
+mod excerpts;
 mod forgotten;
 mod idempotency;
 mod index;
@@ -32,7 +33,7 @@ mod twins;
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, HashMap};
-use std::ops::{Bound, ControlFlow, Deref};
+use std::ops::{Bound, ControlFlow};
 
 use bytes::Bytes;
 
@@ -41,8 +42,10 @@ use std::sync::Arc;
 use atoll_core::apply::EntryWrite;
 use atoll_core::content::Content;
 use atoll_core::drops::Drops;
+use atoll_core::entry::Scope;
 use atoll_core::expiry::Expires;
 use atoll_core::lifetime::Outlived;
+use atoll_core::retries::TwinState as _;
 use atoll_core::slot::{HistoryEnd, Superseded};
 use atoll_core::state::{
     BULK_DELETES_MIN, ConflictId, LedgerRow, ReadState, Remove, SlotName, SlotPage, WriteState,
@@ -432,16 +435,28 @@ impl<'a> Transaction<'a> {
         dot: Dot,
         read: impl FnOnce(&Entry) -> T,
     ) -> Result<Option<T>, StoreError> {
-        let mut entries = self.entries.borrow_mut();
-        Ok(entries.get(&self.base, dot)?.map(Deref::deref).map(read))
+        self.with_excerpt(dot, Scope::Whole, read)
+    }
+
+    /// The same for a question that is asked for each slot or row.
+    pub(crate) fn with_excerpt<T>(
+        &self,
+        dot: Dot,
+        scope: Scope<'_>,
+        read: impl FnOnce(&Entry) -> T,
+    ) -> Result<Option<T>, StoreError> {
+        self.read_entry(dot, scope, |indexed| {
+            let entry: &Entry = indexed;
+            read(entry)
+        })
     }
 
     /// [`Entry::said`] of the entry of a dot.
     pub(crate) fn said(&self, at: &SlotName, dot: Dot) -> Result<Option<Content>, StoreError> {
-        let mut entries = self.entries.borrow_mut();
-        Ok(entries
-            .get(&self.base, dot)?
-            .and_then(|cached| Entry::said_among(cached.operations_on(at), at)))
+        let said = self.read_entry(dot, Scope::SlotAndBelow(at), |entry| {
+            Entry::said_among(entry.operations_on(at), at)
+        })?;
+        Ok(said.flatten())
     }
 
     fn kept_row(&self, id: ConflictId) -> Result<Option<KeptRow>, StoreError> {
@@ -516,12 +531,12 @@ impl ReadState for Transaction<'_> {
     }
 
     fn context_of(&self, at: &SlotName, dot: Dot) -> Result<Option<VersionVector>, StoreError> {
-        let mut entries = self.entries.borrow_mut();
-        Ok(entries.get(&self.base, dot)?.and_then(|cached| {
-            cached
-                .context_among(cached.operations_on(at), &at.path)
+        let context = self.read_entry(dot, Scope::SlotAndAbove(at), |entry| {
+            entry
+                .context_among(entry.operations_on(at), &at.path)
                 .cloned()
-        }))
+        })?;
+        Ok(context.flatten())
     }
 
     fn bulk_deletes_min(&self) -> usize {

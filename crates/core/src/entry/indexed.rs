@@ -22,12 +22,31 @@ pub struct IndexedEntry {
     by_path: RefCell<BTreeMap<usize, Vec<Place>>>,
 }
 
+/// The part of an entry that a reader needs. The rest may be missing. Each scope includes the header.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Scope<'a> {
+    /// The entry's own fields except `quotes` and `agrees`, and its first operation without writes.
+    Header,
+    /// All operations, without writes.
+    Operations,
+    /// The writes to one slot, with their operations.
+    Slot(&'a SlotName),
+    /// Also the writes to the slots above.
+    SlotAndAbove(&'a SlotName),
+    /// Also the writes to the slots below, except deletes.
+    SlotAndBelow(&'a SlotName),
+    /// Everything. A large entry may be decoded for each such read.
+    Whole,
+}
+
 /// One write within its entry.
-pub(crate) struct FoundWrite<'a> {
-    pub(crate) operation: &'a Operation,
-    pub(crate) write: Cow<'a, SlotWrite>,
-    /// The number of the entry's additions up to and including this write.
-    pub(crate) additions: u32,
+pub struct FoundWrite<'a> {
+    /// The operation that contains the write.
+    pub operation: &'a Operation,
+    /// The write.
+    pub write: Cow<'a, SlotWrite>,
+    /// For an addition, the number of the entry's additions up to and including this one.
+    pub additions: u32,
 }
 
 /// Narrow, because an entry can have millions of writes.
@@ -51,6 +70,15 @@ impl IndexedEntry {
         }
     }
 
+    /// A [part](Scope) of an entry. For each operation, `earlier_additions` counts the whole entry's additions before its first write.
+    #[must_use]
+    pub fn excerpt(entry: Entry, earlier_additions: Vec<u32>) -> IndexedEntry {
+        IndexedEntry {
+            earlier_additions: OnceCell::from(earlier_additions),
+            ..IndexedEntry::new(entry)
+        }
+    }
+
     /// As [`Entry::operations_on`].
     pub fn operations_on(&self, at: &SlotName) -> impl Iterator<Item = &Operation> {
         let positions = self.positions(at).iter();
@@ -58,7 +86,7 @@ impl IndexedEntry {
     }
 
     /// The writes to one slot, in order.
-    pub(crate) fn writes_to(&self, at: &SlotName) -> Vec<FoundWrite<'_>> {
+    pub fn writes_to(&self, at: &SlotName) -> Vec<FoundWrite<'_>> {
         let (positions, mut found) = (self.positions(at), Vec::new());
         let Some(&first) = positions.first() else {
             return found;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::{Retraction, Twin, TwinState, each_twinned, shares_key, writes_to};
 use crate::counter::{Contribution, Counter, Discount, Floor, Position};
-use crate::entry::{Entry, IndexedEntry, Operation, SlotWrite};
+use crate::entry::{Entry, IndexedEntry, Operation, Scope, SlotWrite};
 use crate::hlc::Timestamp;
 use crate::ids::{CollectionName, Dot, Key};
 use crate::level::Level;
@@ -53,7 +53,7 @@ pub fn uncounted<S: TwinState>(
     stock: &[Addition],
 ) -> Result<Box<dyn Iterator<Item = Addition>>, S::Error> {
     let (own, own_rank) = (stream(adding(state, entry, |_| true)), Rank::of(entry));
-    let Some((theirs, their_rank)) = state.read_entry(twin.dot, |one| {
+    let Some((theirs, their_rank)) = state.read_entry(twin.dot, Scope::Whole, |one| {
         (adding(state, one, |_| true), Rank::of(one))
     })?
     else {
@@ -155,10 +155,10 @@ fn reset_through_twins<S: TwinState>(
     };
     // A twin that has left the log made the same additions as one that has not.
     let added_by = |one: &Twin, other: Dot| -> Result<Vec<Discount>, S::Error> {
-        if let Some(known) = state.read_entry(one.dot, added)? {
+        if let Some(known) = state.read_entry(one.dot, Scope::Slot(at), added)? {
             return Ok(known);
         }
-        let like = state.read_entry(other, |entry| {
+        let like = state.read_entry(other, Scope::Slot(at), |entry| {
             shares_key(state, entry, one, at).then(|| added(entry))
         })?;
         let mut like = like.flatten().unwrap_or_default();
@@ -197,13 +197,19 @@ fn sets_cross<S: TwinState>(
             .any(|write| matches!(write, SlotWrite::Add { .. }))
             .then(|| entry.seen().clone())
     };
-    let Some(seen) = state.read_entry(dot, context_of_set)?.flatten() else {
+    let Some(seen) = state
+        .read_entry(dot, Scope::Slot(at), context_of_set)?
+        .flatten()
+    else {
         return Ok(false);
     };
     let mut crosses = false;
     each_twinned(state, from, u64::MAX, |other, twins| {
         crosses = twins.iter().any(|twin| seen.covers(twin.dot))
-            && state.read_entry(other, context_of_set)?.flatten().is_some();
+            && state
+                .read_entry(other, Scope::Slot(at), context_of_set)?
+                .flatten()
+                .is_some();
         Ok(!crosses)
     })?;
     Ok(crosses)

@@ -9,7 +9,7 @@ use bytes::Bytes;
 
 use super::{Retraction, Twin, TwinState, each_twinned, shares_key, writes_to};
 use crate::content::Content;
-use crate::entry::{IndexedEntry, SlotWrite};
+use crate::entry::{IndexedEntry, Scope, SlotWrite};
 use crate::ids::Dot;
 use crate::merge::changes::History;
 use crate::merge::copies::{CopiedChange, Copies};
@@ -80,13 +80,16 @@ fn copies_of<S: TwinState>(
 ) -> Result<Copies, S::Error> {
     let read = |entry: &IndexedEntry| change_of(state, entry, at);
     let mut copies = Copies::default();
-    let Some(own) = state.read_entry(dot, read)?.flatten() else {
+    let Some(own) = state.read_entry(dot, Scope::Slot(at), read)?.flatten() else {
         return Ok(copies);
     };
     for twin in twins {
-        if let Some(logged) = state.read_entry(twin.dot, read)? {
+        if let Some(logged) = state.read_entry(twin.dot, Scope::Slot(at), read)? {
             copies.0.extend(logged);
-        } else if state.read_entry(dot, |entry| shares_key(state, entry, twin, at))? == Some(true) {
+        } else if state.read_entry(dot, Scope::Header, |entry| {
+            shares_key(state, entry, twin, at)
+        })? == Some(true)
+        {
             copies.0.insert(CopiedChange {
                 dot: twin.dot,
                 time: twin.time,

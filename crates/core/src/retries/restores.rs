@@ -5,7 +5,7 @@
 use std::cmp::Ordering;
 
 use super::{Addition, TwinState, additions};
-use crate::entry::Entry;
+use crate::entry::{Entry, Scope};
 use crate::idempotency::{Application, Applications};
 
 const VALUE_TAG: u64 = u64::from_be_bytes(*b"restoreV");
@@ -73,7 +73,7 @@ impl Generation {
             return Ok(Vec::new());
         };
         let own = additions(state, entry);
-        let logged = state.read_entry(other.dot, |one| additions(state, one))?;
+        let logged = state.read_entry(other.dot, Scope::Whole, |one| additions(state, one))?;
         let theirs = logged.unwrap_or_else(|| {
             let (mut recorded, twin) = (other.stock.clone(), other.as_twin());
             recorded.retain(|(at, _)| !state.may_be_dropped(&at.collection, &twin));

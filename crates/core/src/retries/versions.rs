@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use super::{Retracted, Retraction, Twin, TwinState, shares_key, writes_to};
 use crate::content::Content;
-use crate::entry::{IndexedEntry, SlotWrite};
+use crate::entry::{IndexedEntry, Scope, SlotWrite};
 use crate::ids::{CollectionName, Dot};
 use crate::level::Level;
 use crate::path::Path;
@@ -106,7 +106,7 @@ impl<S: TwinState> Survivor<'_, S> {
             && is_mark(self.version)
             && self
                 .state
-                .read_entry(dot, assigns)?
+                .read_entry(dot, Scope::Slot(self.at), assigns)?
                 .unwrap_or_else(|| self.state.holds_documents(&self.at.collection))
         {
             return Ok(Retraction::LevelOneObject(dot));
@@ -165,7 +165,10 @@ impl<S: TwinState> Survivor<'_, S> {
                     .clone(),
             )
         };
-        let context = self.state.read_entry(other.dot, context_of)?.flatten();
+        let context = self
+            .state
+            .read_entry(other.dot, Scope::Slot(self.at), context_of)?
+            .flatten();
         let context = context.unwrap_or_else(|| self.estimated_context(other));
         for twin in self.twins.iter().filter(|twin| context.covers(twin.dot)) {
             // The sibling has spared an outlived mark, which must keep hiding its data.
@@ -201,10 +204,13 @@ impl<S: TwinState> Survivor<'_, S> {
         if let Some(&known) = self.voided.borrow().get(&key) {
             return Ok(known);
         }
-        let is_void = self.state.read_entry(twin.dot, |entry| {
-            let mut operations = entry.operations.iter();
-            operations.any(|one| one.collection == *collection && self.state.is_void(entry, one))
-        })?;
+        let is_void = self
+            .state
+            .read_entry(twin.dot, Scope::Operations, |entry| {
+                let mut operations = entry.operations.iter();
+                operations
+                    .any(|one| one.collection == *collection && self.state.is_void(entry, one))
+            })?;
         let is_void = is_void.unwrap_or_else(|| self.state.may_be_dropped(collection, twin));
         self.voided.borrow_mut().insert(key, is_void);
         Ok(is_void)
@@ -249,9 +255,11 @@ impl<S: TwinState> Survivor<'_, S> {
             if self.slot.siblings.iter().any(|v| v.dot == twin.dot) {
                 continue;
             }
-            let wrote = match state.read_entry(twin.dot, leaves_version)? {
+            let wrote = match state.read_entry(twin.dot, Scope::Slot(at), leaves_version)? {
                 None if self.is_written_by_all_twins() => {
-                    state.read_entry(self.version.dot, |own| shares_key(state, own, twin, at))?
+                    state.read_entry(self.version.dot, Scope::Header, |own| {
+                        shares_key(state, own, twin, at)
+                    })?
                 }
                 known => known,
             };

@@ -201,7 +201,7 @@ impl SlotWrites {
         self.matching(path, |other| other == path.as_bytes())
     }
 
-    /// The writes to a slot and to those below it, in order.
+    /// The writes to a slot and to those below it, in order. Omits the deletes below, which can be millions.
     #[must_use]
     pub fn within(&self, path: &Path) -> Vec<Cow<'_, SlotWrite>> {
         self.matching(path, |other| other.starts_with(path.as_bytes()))
@@ -309,11 +309,12 @@ impl SlotWrites {
 
     /// `matches` must select a range of paths that starts at `least`.
     fn matching(&self, least: &Path, matches: impl Fn(&[u8]) -> bool) -> Vec<Cow<'_, SlotWrite>> {
+        let is_wanted = |write: &SlotWrite| write.path() == least || !write.deletes();
         let Some(packed) = &self.packed else {
             let found = self
                 .decoded
                 .iter()
-                .filter(|write| matches(write.path().as_bytes()));
+                .filter(|write| matches(write.path().as_bytes()) && is_wanted(write));
             return found.map(Cow::Borrowed).collect();
         };
         let by_path = packed.by_path.get_or_init(|| packed.sorted_offsets());
@@ -325,7 +326,7 @@ impl SlotWrites {
         let writes = offsets
             .into_iter()
             .filter_map(|offset| next_write(&mut packed.bytes.slice(offset..)));
-        writes.map(Cow::Owned).collect()
+        writes.filter(is_wanted).map(Cow::Owned).collect()
     }
 
     fn decode_all(&self) -> Vec<SlotWrite> {

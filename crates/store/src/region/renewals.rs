@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use atoll_core::entry::Scope;
 use atoll_core::intent::Intent;
 use atoll_core::lifetime::{Discarded, Outlived};
 use atoll_core::state::{ReadState as _, SlotName};
@@ -139,7 +140,7 @@ impl Work<'_> {
             return Ok(truncated.millis());
         }
         // Whether a carrier is found under its own dot depends on grouping.
-        let logged = self.tx.with_entry(dot, |entry| {
+        let logged = self.tx.with_excerpt(dot, Scope::Header, |entry| {
             entry.returns.is_none().then(|| returning::written(entry))
         })?;
         Ok(logged.flatten().unwrap_or(truncated).millis())

@@ -1,40 +1,41 @@
-//! The entries that a transaction has applied, and those that it has read from the log, decoded once.
+//! The entries that a transaction has applied, and a cache of those that it has read from the log.
+//!
+//! Large entries that keep evicting each other become [excerpts](super::excerpts) on disk, which bounds both memory and decoding.
 
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry as Place;
 
-use atoll_core::entry::IndexedEntry;
-use atoll_core::extent::ENTRY_BYTES_MAX;
+use atoll_core::entry::{IndexedEntry, Scope};
 use atoll_core::{Dot, Entry, wire};
 
-use crate::engine::Read;
+use super::excerpts::Excerpts;
+use super::overlay::Overlay;
 use crate::error::StoreError;
 use crate::records::arrival;
 
-/// Bytes of the log that stay decoded; the last entry may go beyond.
-const READ_BYTES_MAX: usize = 4 << 20;
-/// Each conflict between large batches reads the same few entries, so this many may take more.
-const FEW: usize = 4;
-const FEW_BYTES_MAX: usize = 32 << 20;
-/// An entry of this size is pinned once it has been decoded so often. A delete that races a retried batch reads every copy for each field.
-const PINNED_FROM_BYTES: usize = 256 << 10;
-const DECODES_TO_PIN: usize = 8;
-/// An entry that has found no room after so many decodes replaces the pinned ones, which may no longer be in use.
-const DECODES_TO_REPLACE: usize = 32;
-const PINNED_MAX: usize = 8;
-const PINNED_BYTES_MAX: usize = 2 * ENTRY_BYTES_MAX;
+const LARGE_FROM_BYTES: usize = 256 << 10;
+/// Fits a small entry of each region, and the write that has raced them.
+const SMALL_BYTES_MAX: usize = 4 << 20;
+const LARGE_ENTRIES_MAX: usize = 8;
+/// For the large entries of a reader, which has neither apply's pool nor a disk.
+const READER_BYTES_MAX: usize = 32 << 20;
+/// Moving an entry to disk costs several decodes.
+const DECODES_MAX: usize = 4;
 
 #[derive(Default)]
 pub(super) struct Entries {
     applied: BTreeMap<Dot, Box<IndexedEntry>>,
-    read: BTreeMap<Dot, Box<IndexedEntry>>,
-    read_bytes: usize,
-    pinned: BTreeMap<Dot, Box<IndexedEntry>>,
-    pinned_bytes: usize,
-    /// Follows apply's pool, and counts within [`FEW_BYTES_MAX`] and [`PINNED_BYTES_MAX`].
-    pub(super) pinned_bytes_max: usize,
-    /// How often each large entry was decoded.
+    small: Cache,
+    large: Cache,
+    /// How often each large entry was decoded for a part of it.
     decodes: BTreeMap<Dot, usize>,
+    excerpts: Option<Box<Excerpts>>,
+}
+
+/// The last entry may exceed the cache's limit.
+#[derive(Default)]
+struct Cache {
+    entries: BTreeMap<Dot, Box<IndexedEntry>>,
+    bytes: usize,
 }
 
 impl Entries {
@@ -48,56 +49,88 @@ impl Entries {
     }
 
     /// `None` when the log does not have it.
-    pub(super) fn get(
+    pub(super) fn read<T>(
         &mut self,
-        base: &dyn Read,
+        base: &Overlay<'_>,
         dot: Dot,
-    ) -> Result<Option<&IndexedEntry>, StoreError> {
-        if let Some(entry) = self.applied.get(&dot) {
-            return Ok(Some(entry));
+        scope: Scope<'_>,
+        read: impl FnOnce(&IndexedEntry) -> T,
+    ) -> Result<Option<T>, StoreError> {
+        if self.in_memory(dot).is_none() {
+            if let Some(excerpts) = &self.excerpts
+                && let Some(excerpt) = excerpts.get(dot, scope)?
+            {
+                return Ok(Some(read(&excerpt)));
+            }
+            if let Some(excerpt) = self.load(base, dot, scope)? {
+                return Ok(Some(read(&excerpt)));
+            }
         }
-        if self.pinned.contains_key(&dot) {
-            return Ok(self.pinned.get(&dot).map(|entry| &**entry));
-        }
-        let bytes_max = match self.read.len() {
-            // Otherwise the two entries of a conflict would evict each other for every row.
-            0 | 1 => usize::MAX,
-            2..FEW => FEW_BYTES_MAX,
-            _ => READ_BYTES_MAX,
-        };
-        if self.read_bytes > bytes_max && !self.read.contains_key(&dot) {
-            self.read.clear();
-            self.read_bytes = 0;
-        }
-        let place = match self.read.entry(dot) {
-            Place::Occupied(known) => return Ok(Some(known.into_mut())),
-            Place::Vacant(place) => place,
-        };
+        Ok(self.in_memory(dot).map(read))
+    }
+
+    fn in_memory(&self, dot: Dot) -> Option<&IndexedEntry> {
+        let all = [&self.applied, &self.small.entries, &self.large.entries];
+        let entry: &IndexedEntry = all.into_iter().find_map(|entries| entries.get(&dot))?;
+        Some(entry)
+    }
+
+    /// Caches an entry of the log, or moves it to disk and returns the excerpt.
+    fn load(
+        &mut self,
+        base: &Overlay<'_>,
+        dot: Dot,
+        scope: Scope<'_>,
+    ) -> Result<Option<IndexedEntry>, StoreError> {
+        self.evict(base);
         let Some(arrival) = arrival::read(base, dot)? else {
             return Ok(None);
         };
-        let entry = IndexedEntry::new(wire::decode_entry(&arrival.frame)?);
-        let bytes = arrival.frame.len();
-        if bytes >= PINNED_FROM_BYTES {
-            let count: &mut usize = self.decodes.entry(dot).or_default();
-            *count += 1;
-            let decodes: usize = *count;
-            if decodes.is_multiple_of(DECODES_TO_REPLACE) {
-                self.pinned.clear();
-                self.pinned_bytes = 0;
-            }
-            if decodes >= DECODES_TO_PIN
-                && self.pinned.len() < PINNED_MAX
-                && self.pinned_bytes + bytes
-                    <= self.pinned_bytes_max.clamp(FEW_BYTES_MAX, PINNED_BYTES_MAX)
-            {
-                self.pinned_bytes += bytes;
-                self.pinned.insert(dot, Box::new(entry));
-                return Ok(self.pinned.get(&dot).map(|entry| &**entry));
+        let (entry, bytes) = (wire::decode_entry(&arrival.frame)?, arrival.frame.len());
+        let is_large = bytes >= LARGE_FROM_BYTES;
+        if is_large
+            && scope != Scope::Whole
+            && let Some(engine) = base.engine
+        {
+            let decodes: &mut usize = self.decodes.entry(dot).or_default();
+            *decodes += 1;
+            if *decodes >= DECODES_MAX {
+                let excerpts = match self.excerpts.take() {
+                    Some(excerpts) => excerpts,
+                    None => Box::new(Excerpts::new(engine.stage()?)),
+                };
+                let excerpts = self.excerpts.insert(excerpts);
+                excerpts.add(dot, entry)?;
+                return excerpts.get(dot, scope);
             }
         }
-        self.read_bytes += bytes;
-        Ok(Some(place.insert(Box::new(entry))))
+        let cache = if is_large {
+            &mut self.large
+        } else {
+            &mut self.small
+        };
+        cache.bytes += bytes;
+        cache
+            .entries
+            .insert(dot, Box::new(IndexedEntry::new(entry)));
+        Ok(None)
+    }
+
+    /// Precedes each read of the log, because the size of the next entry is unknown.
+    fn evict(&mut self, base: &Overlay<'_>) {
+        if self.small.bytes > SMALL_BYTES_MAX {
+            self.small = Cache::default();
+        }
+        let count = self.large.entries.len();
+        let is_full = if base.engine.is_some() {
+            self.large.bytes > base.memory_bytes
+        } else {
+            // Otherwise the two entries of a conflict would evict each other for every row.
+            count > 1 && self.large.bytes > READER_BYTES_MAX
+        };
+        if is_full || count >= LARGE_ENTRIES_MAX {
+            self.large = Cache::default();
+        }
     }
 }
 
@@ -110,7 +143,7 @@ mod tests {
     use crate::engine::{Batch, Engine as _, MemoryEngine};
 
     #[test]
-    fn large_entries_that_are_read_in_turns_stay_decoded() {
+    fn large_entries_that_are_read_in_turns_take_bounded_memory_and_decodes() {
         let root = SlotName::root(&"c".parse().unwrap(), &"k".parse().unwrap());
         let mark = |number: u32| SlotWrite::Mark {
             path: Path::root().child(format!("{number:x<1000}").as_bytes()),
@@ -138,9 +171,21 @@ mod tests {
         }
         let (engine, mut entries) = (MemoryEngine::default(), Entries::default());
         engine.commit(&batch).unwrap();
-        for &dot in dots.iter().cycle().take(600) {
-            assert_eq!(entries.get(&engine, dot).unwrap().unwrap().dot, dot);
+        let mut base = Overlay::new(&engine);
+        base.engine = Some(&engine);
+        base.memory_bytes = 1 << 20;
+        for (number, &dot) in (0..600_u32).zip(dots.iter().cycle()) {
+            let at = root.at(mark(number).path().clone());
+            let found = entries.read(&base, dot, Scope::Slot(&at), |entry| {
+                (entry.dot, entry.writes_to(&at).len())
+            });
+            assert_eq!(found.unwrap(), Some((dot, 1)));
+            assert!(entries.large.entries.len() <= 1);
         }
-        assert_eq!(entries.decodes.values().max(), Some(&DECODES_TO_PIN));
+        assert_eq!(entries.decodes.values().max(), Some(&DECODES_MAX));
+        let all = entries.read(&base, dots[0], Scope::Whole, |entry| {
+            entry.operations[0].writes.len()
+        });
+        assert_eq!(all.unwrap(), Some(1200));
     }
 }

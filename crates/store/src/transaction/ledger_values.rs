@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, HashMap};
 use bytes::Bytes;
 
 use atoll_core::content::Class;
+use atoll_core::entry::Scope;
 use atoll_core::state::{ConflictId, ReadState, SlotName};
 use atoll_core::{Content, Dot, Quote, Value};
 
@@ -106,7 +107,7 @@ impl Transaction<'_> {
         dot: Dot,
     ) -> Result<(), StoreError> {
         let Some(resolver) = self
-            .with_entry(dot, |entry| entry.resolver.clone())?
+            .with_excerpt(dot, Scope::Header, |entry| entry.resolver.clone())?
             .flatten()
         else {
             return Ok(());

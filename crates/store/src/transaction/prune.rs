@@ -12,6 +12,7 @@ use std::collections::VecDeque;
 
 use atoll_core::conflict::conflict_id;
 use atoll_core::content::Class;
+use atoll_core::entry::Scope;
 use atoll_core::slot::{HistoryEnd, Superseded};
 use atoll_core::state::{ReadState, SlotName};
 use atoll_core::{Dot, Entry, Slot, SlotWrite, VersionVector};
@@ -247,7 +248,11 @@ impl Transaction<'_> {
         stable: &VersionVector,
     ) -> Result<(), StoreError> {
         let clearing = |entry: &Entry| clears(entry, at).then(|| entry.context_at(at).cloned());
-        let Some(context) = self.with_entry(version.dot, clearing)?.flatten().flatten() else {
+        let Some(context) = self
+            .with_excerpt(version.dot, Scope::SlotAndAbove(at), clearing)?
+            .flatten()
+            .flatten()
+        else {
             return Ok(());
         };
         self.with_pages_below(at, |tx, page| {

@@ -6,6 +6,7 @@
 
 use bytes::Bytes;
 
+use atoll_core::entry::Scope;
 use atoll_core::slot::{HistoryEnd, Superseded};
 use atoll_core::state::{LedgerRow, ReadState, SlotName};
 use atoll_core::view::{self, Lens};
@@ -69,7 +70,9 @@ impl Transaction<'_> {
                 // Once its entry has left the log, only its time tells.
                 if !self.offer(&above, write, &mut first)?
                     && version.time > row.second.time
-                    && self.with_entry(version.dot, |_| ())?.is_none()
+                    && self
+                        .with_excerpt(version.dot, Scope::Header, |_| ())?
+                        .is_none()
                 {
                     first = first.into_iter().chain([write]).min();
                 }
@@ -139,7 +142,7 @@ impl Transaction<'_> {
         };
         let is_informed = |version: &Superseded| -> Result<bool, StoreError> {
             Ok(version.time >= row.second.time
-                && self.with_entry(version.dot, knew_both)? == Some(true))
+                && self.with_excerpt(version.dot, Scope::Header, knew_both)? == Some(true))
         };
         // Pruning asks about the oldest conflicts, which the oldest versions resolve. One scan shows many of those.
         let (mut oldest, mut left) = (Ok(None), SCANNED_MAX);

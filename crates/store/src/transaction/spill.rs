@@ -47,7 +47,6 @@ impl<'a> Transaction<'a> {
         self.decoded_bytes_max = limits.decoded_bytes;
         self.base.memory_bytes = limits.encoded_bytes;
         self.base.engine = engine;
-        self.entries.get_mut().pinned_bytes_max = limits.encoded_bytes.saturating_mul(3);
     }
 
     pub(crate) fn has_spilled(&self) -> bool {

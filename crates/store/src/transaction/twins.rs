@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use atoll_core::entry::IndexedEntry;
+use atoll_core::entry::{IndexedEntry, Scope};
 use atoll_core::extent::READ_WORK;
 use atoll_core::idempotency::Application;
 use atoll_core::retries::{self, Addition, Generation, Retraction, Twin, TwinState, Twinned};
@@ -324,10 +324,11 @@ impl TwinState for Transaction<'_> {
     fn read_entry<T>(
         &self,
         dot: Dot,
+        scope: Scope<'_>,
         read: impl FnOnce(&IndexedEntry) -> T,
     ) -> Result<Option<T>, StoreError> {
         let mut entries = self.entries.borrow_mut();
-        Ok(entries.get(&self.base, dot)?.map(read))
+        entries.read(&self.base, dot, scope, read)
     }
 
     fn may_be_dropped(&self, collection: &CollectionName, twin: &Twin) -> bool {

@@ -3,7 +3,7 @@
 //! Invariant: a mark is kept only if its twin's lifetime has ended. Another region may know better, so each one checks a kept mark again.
 
 use super::{Survivor, retractions};
-use crate::entry::{IndexedEntry, SlotWrite};
+use crate::entry::{IndexedEntry, Scope, SlotWrite};
 use crate::ids::Dot;
 use crate::lifetime::Lifetime;
 use crate::path::Path;
@@ -59,7 +59,10 @@ impl<S: TwinState> Survivor<'_, S> {
                 .find_map(|one| one.operation.merging.lifetime)
         };
         for twin in self.twins.iter().filter(|twin| context.covers(twin.dot)) {
-            let logged = self.state.read_entry(twin.dot, lifetime_of)?.flatten();
+            let logged = self
+                .state
+                .read_entry(twin.dot, Scope::Slot(self.at), lifetime_of)?
+                .flatten();
             let old = logged.unwrap_or(Lifetime {
                 last: twin.time.0,
                 ..Lifetime::UNRECORDED
