@@ -5,8 +5,10 @@
 //! resets merge by the greater position; increments concurrent with a reset survive it. After the
 //! PN-counter of Shapiro et al., "A comprehensive study of CRDTs" (2011).
 
+mod discounts;
 pub mod gc;
 
+pub use self::discounts::Discounts;
 use crate::ids::ReplicaId;
 
 /// An amount that is counted beside the integers, in units of 10^-24. Integer arithmetic makes a sum independent of
@@ -122,7 +124,7 @@ pub struct Counter {
     /// The contributions of all origins, sorted by replica id.
     pub contributions: Vec<Contribution>,
     /// What of them does not count, sorted by replica id and position.
-    pub discounts: Vec<Discount>,
+    pub discounts: Discounts,
 }
 
 impl Counter {
@@ -187,14 +189,8 @@ impl Counter {
     /// Takes an addition out of the value: it repeats another one. One that was reset is gone already, and
     /// each is taken out once.
     pub fn discount(&mut self, discount: Discount) {
-        let at = self
-            .discounts
-            .binary_search_by_key(&discount.rank(), Discount::rank);
-        if let Err(at) = at
-            && !discount.is_zero()
-            && discount.position > self.of(discount.replica).floor
-        {
-            self.discounts.insert(at, discount);
+        if !discount.is_zero() && discount.position > self.of(discount.replica).floor {
+            self.discounts.insert(discount);
         }
     }
 

@@ -65,7 +65,7 @@ impl Rights {
                 for sum in &counter.contributions {
                     rights.add(account(sum.replica), sum.total - sum.floor_total);
                 }
-                for repeat in &counter.discounts {
+                for repeat in counter.discounts.iter() {
                     rights.add(account(repeat.replica), -i128::from(repeat.delta));
                 }
             } else if let [_, from, to] = &path.segments()[..] {

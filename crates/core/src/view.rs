@@ -177,7 +177,7 @@ pub fn extend_fingerprint(earlier: u128, slots: &[(Path, Slot)]) -> u128 {
                 feed(&position.index.to_be_bytes());
             }
         }
-        for d in &slot.counter.discounts {
+        for d in slot.counter.discounts.iter() {
             feed(b"repeated");
             feed(&d.replica.0.to_be_bytes());
             feed(&d.position.seq.to_be_bytes());

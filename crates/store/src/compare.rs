@@ -374,7 +374,7 @@ pub fn canonical(slot: &Slot) -> Vec<u8> {
         siblings: slot.siblings.iter().map(unmarked).collect(),
         counter: Counter {
             contributions: slot.counter.contributions.clone(),
-            discounts: Vec::new(),
+            ..Counter::default()
         },
         is_damaged: slot.is_damaged,
         ..Slot::default()

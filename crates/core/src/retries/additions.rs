@@ -222,13 +222,15 @@ fn floor_after(counter: &Counter, sum: &Contribution, reset: &[Discount]) -> Opt
         .discounts
         .iter()
         .filter(|one| one.replica == sum.replica);
+    // Both lists are sorted, so one pass suffices.
+    let mut unmatched = reset.iter();
     let is_all = reset.last()?.position == sum.position
         && amount == sum.total - sum.floor_total
         && reset
             .iter()
             .fold(sum.floor_fraction, |all, one| all.plus(one.fraction))
             == sum.fraction
-        && discounts.all(|one| reset.contains(one));
+        && discounts.all(|one| unmatched.any(|other| other == one));
     is_all.then_some(Floor {
         replica: sum.replica,
         position: sum.position,
@@ -243,12 +245,7 @@ fn floor_of(counter: &Counter, twin: Dot, copy: Dot) -> Position {
         .contributions
         .iter()
         .find(|sum| sum.replica == twin.replica);
-    let is_discounted = || {
-        counter
-            .discounts
-            .iter()
-            .any(|one| Dot::new(one.replica, one.position.seq) == copy)
-    };
+    let is_discounted = || counter.discounts.has_entry(copy);
     match sum {
         Some(sum) if sum.floor.index > 0 || (sum.floor.seq > twin.seq && is_discounted()) => {
             sum.floor

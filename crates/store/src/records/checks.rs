@@ -285,7 +285,7 @@ pub(crate) fn slots() -> impl Strategy<Value = Slot> {
             history,
             counter: Counter {
                 contributions,
-                discounts,
+                discounts: discounts.into_iter().collect(),
             },
             is_damaged: false,
         })

@@ -651,7 +651,7 @@ mod tests {
                     contribution(1, 5, -7),
                     contribution(2, i128::MAX, i128::MIN),
                 ],
-                discounts: vec![],
+                ..Counter::default()
             },
             ..Slot::default()
         };
@@ -674,7 +674,9 @@ mod tests {
         let slot = Slot {
             counter: Counter {
                 contributions: vec![],
-                discounts: vec![discount(1, 5), discount(2, i64::MIN)],
+                discounts: [discount(1, 5), discount(2, i64::MIN)]
+                    .into_iter()
+                    .collect(),
             },
             ..Slot::default()
         };

@@ -105,7 +105,7 @@ fn mended(stored: Slot, mut right: Slot) -> Slot {
             version.conflict = known.conflict.clone();
         }
     }
-    for discount in stored.counter.discounts {
+    for &discount in stored.counter.discounts.iter() {
         if right
             .counter
             .contributions

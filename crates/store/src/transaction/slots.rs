@@ -9,6 +9,7 @@ use std::rc::Rc;
 use bytes::Bytes;
 
 use atoll_core::Slot;
+use atoll_core::counter::Discount;
 use atoll_core::expiry::Expires;
 use atoll_core::revisions::keys;
 use atoll_core::state::SlotName;
@@ -24,6 +25,8 @@ use crate::records::{BadRecord, expiry, number, slot, slot_key};
 pub(super) const UNPRUNED: &[u8] = b"apply/unpruned/";
 /// The same for the notes of an empty slot, which has no record but keeps its notes until its command ends.
 pub(super) const NOTES: &[u8] = b"apply/notes/";
+/// Below the smallest node's limit for decoded slots.
+const SHARED_BYTES_MAX: usize = 2 << 20;
 
 #[derive(Default)]
 pub(super) struct Slots {
@@ -111,7 +114,7 @@ impl Slots {
             let place = self.place(at);
             let was_loaded = self.all[place].slot.is_some();
             let slot: Slot = self.load(place, base, at)?.clone();
-            let bytes = decoded_bytes(&slot);
+            let bytes = loaded_bytes(&slot);
             if !was_loaded && bytes > 2 * ITEM_BYTES {
                 self.all[place].slot = None;
                 self.bytes = self.bytes.saturating_sub(bytes);
@@ -351,7 +354,7 @@ impl Slots {
             };
             cached.slot = record.map(slot::decode_or_mark).transpose()?;
             cached.expires = cached.slot.as_ref().and_then(Slot::next_expiry);
-            self.bytes += cached.slot.as_ref().map_or(0, decoded_bytes);
+            self.bytes += cached.slot.as_ref().map_or(0, loaded_bytes);
         }
         let slot = cached.slot.get_or_insert_default();
         self.damage.check(&cached.key, slot)?;
@@ -403,13 +406,19 @@ pub(super) fn decode_times(record: &[u8]) -> Result<usize, BadRecord> {
     Ok(usize::try_from(number("write count", record, 0)?).unwrap_or(usize::MAX))
 }
 
-/// About the memory of a slot's versions.
+/// About the memory of one copy of a slot.
 fn decoded_bytes(slot: &Slot) -> usize {
     let versions = slot
         .siblings
         .iter()
         .map(|v| size_of_val(v) + v.content.value_bytes() + v.provenance.keeps.bytes());
-    versions.sum::<usize>() + slot.inline_history.len()
+    versions.sum::<usize>() + slot.inline_history.len() + slot.counter.discounts.copy_bytes()
+}
+
+/// Includes what copies of the slot share. One slot must not fill the cache, or each write to it would spill.
+fn loaded_bytes(slot: &Slot) -> usize {
+    let shared = slot.counter.discounts.len() * size_of::<Discount>();
+    decoded_bytes(slot) + shared.min(SHARED_BYTES_MAX)
 }
 
 fn stored(

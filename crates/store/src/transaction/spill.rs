@@ -171,6 +171,7 @@ impl<'a> Transaction<'a> {
 
 #[cfg(test)]
 mod tests {
+    use atoll_core::counter::{Discount, Fraction, Position};
     use atoll_core::provenance::Provenance;
     use atoll_core::slot::ConflictMark;
     use atoll_core::state::{ReadState as _, SlotName, WriteState as _};
@@ -179,6 +180,28 @@ mod tests {
     use super::*;
     use crate::engine::MemoryEngine;
     use crate::records::expiry;
+
+    #[test]
+    fn the_discounts_of_a_retried_batch_spill_and_all_count() {
+        let (engine, replica) = (MemoryEngine::default(), ReplicaId(1));
+        let at = SlotName::root(&"c".parse().unwrap(), &"k".parse().unwrap());
+        let mut tx = Transaction::new(&engine, 0);
+        tx.limit(Limits::DEFAULT, Some(&engine));
+        for index in 1..=10_000_u32 {
+            let (mut slot, position) = (tx.slot(&at).unwrap(), Position { seq: 1, index });
+            slot.counter.add(replica, position, 3);
+            slot.counter.discount(Discount {
+                replica,
+                position,
+                delta: 1,
+                fraction: Fraction::ZERO,
+            });
+            tx.put_slot(&at, slot);
+            tx.release_memory().unwrap();
+            assert!(tx.undo.len() < 2000);
+        }
+        assert_eq!(tx.slot(&at).unwrap().counter.value(), 20_000);
+    }
 
     #[test]
     fn reading_many_large_roots_keeps_only_their_expiries() {
