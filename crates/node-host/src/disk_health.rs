@@ -132,6 +132,11 @@ impl DiskHealth {
         })
     }
 
+    /// Counts as a blocked call until the result is dropped, so a long wait for the disk becomes a stall.
+    pub fn blocked(&self) -> impl Send + '_ {
+        self.0.calls.begin()
+    }
+
     /// Whether so many threads wait for the disk that further reads must be rejected, or the runtime would run out of threads.
     pub fn is_saturated(&self) -> bool {
         self.may_block() && self.0.calls.running() == SLOTS

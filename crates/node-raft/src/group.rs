@@ -138,8 +138,13 @@ impl Group {
             let appended = Arc::clone(&log.appended);
             let (raft_log, vote_sync) = (Arc::clone(&log.log), log.vote_sync.clone());
             network.vote_sync = vote_sync.clone();
-            let mut machine =
-                StateMachine::open(region, log.clone(), Arc::clone(&published), work)?;
+            let mut machine = StateMachine::open(
+                region,
+                log.clone(),
+                Arc::clone(&published),
+                network.memory.clone(),
+                work,
+            )?;
             Box::pin(machine.reapply_access())
                 .await
                 .map_err(|e| e.to_string())?;
@@ -500,6 +505,7 @@ async fn tell_when_failed(
 ) {
     // Both end with Raft. Only `metrics` tell why, but they change several times with every command.
     while server.changed().await.is_ok() {}
+    let _ = published.stopped.set(());
     let why = match metrics.borrow_watched().running_state.clone() {
         Ok(()) => Fatal::Panicked,
         Err(Fatal::Stopped) => return,

@@ -50,7 +50,7 @@ struct Recent {
 pub(super) struct LogStore {
     engine: Arc<dyn Engine>,
     pub(super) log: Arc<RaftLog>,
-    disk: DiskHealth,
+    pub(super) disk: DiskHealth,
     /// The highest feature level for which the directory's format was raised since the start.
     format: Level,
     pub(super) vote_sync: VoteSync,

@@ -75,7 +75,7 @@ pub struct Network {
     pub(super) vote_sync: VoteSync,
     pub(super) staleness: Arc<Staleness>,
     pub(super) levels: Arc<NodeLevels>,
-    memory: MemoryBudget,
+    pub(super) memory: MemoryBudget,
 }
 
 type Called<T> = Result<T, RPCError<TypeConfig>>;

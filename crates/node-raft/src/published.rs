@@ -101,6 +101,8 @@ pub struct Published {
     arrivals: watch::Sender<u64>,
     /// Why the state cannot be changed any more.
     failure: SetOnce<Arc<str>>,
+    /// Set once Raft has ended.
+    pub(crate) stopped: SetOnce<()>,
     /// Counts up before the engine's state changes, and again when that is published: odd while they may differ.
     changes: AtomicU64,
     catalog: RwLock<Arc<Catalog>>,
@@ -139,6 +141,7 @@ impl Published {
             arrivals: watch::channel(progress.arrival).0,
             progress: watch::channel(progress).0,
             failure: SetOnce::new(),
+            stopped: SetOnce::new(),
             crash_marker: SetOnce::new(),
             changes: AtomicU64::new(0),
             catalog: RwLock::new(Arc::clone(region.catalog())),

@@ -6,6 +6,7 @@
 
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{FutureExt, Stream, StreamExt};
@@ -14,7 +15,7 @@ use openraft::type_config::alias::{LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMe
 use openraft::{EntryPayload, Snapshot, StoredMembership};
 
 use atoll_client::otlp::UnixNanos;
-use atoll_store::engine::Engine;
+use atoll_store::engine::{Engine, EngineError};
 use atoll_store::records::BadRecord;
 use atoll_store::{Command, Group, Outcome, Region, StoreError};
 
@@ -23,6 +24,7 @@ use super::log_store::LogStore;
 use super::snapshot::{self, SnapshotData};
 use super::{TypeConfig, log_store};
 use crate::published::Published;
+use atoll_node_host::memory::MemoryBudget;
 use atoll_node_host::surroundings::Work;
 
 /// Commands applied as one group at most.
@@ -31,6 +33,8 @@ const GROUP_COMMANDS: usize = 64;
 const GROUP_BYTES: usize = 1 << 20;
 /// Groups from this size on may take so long that others have to serve requests meanwhile.
 const LONG_BYTES: usize = 64 << 10;
+/// The longest pause between attempts to apply a group that lacks disk space.
+const PAUSE_MAX: Duration = Duration::from_secs(30);
 
 pub(crate) struct StateMachine {
     region: Region,
@@ -41,6 +45,9 @@ pub(crate) struct StateMachine {
     work: Work,
     /// Below [`LONG_BYTES`] after a smaller group has proved long, since an attempt that is given up is work done twice.
     long_bytes: usize,
+    memory: MemoryBudget,
+    /// A group that lacked the disk space to spill, and the commands behind it.
+    postponed: Vec<EntryResponder<TypeConfig>>,
 }
 
 impl StateMachine {
@@ -48,6 +55,7 @@ impl StateMachine {
         region: Region,
         log: LogStore,
         published: Arc<Published>,
+        memory: MemoryBudget,
         work: Work,
     ) -> Result<Self, String> {
         let stored = &region.applied().raft;
@@ -66,6 +74,8 @@ impl StateMachine {
             flushed,
             work,
             long_bytes: LONG_BYTES,
+            memory,
+            postponed: Vec::new(),
         })
     }
 
@@ -88,12 +98,48 @@ impl StateMachine {
                 )));
             }
             next += entries.len() as u64;
-            self.apply_all(entries.into_iter().map(|entry| (entry, None)).collect())?;
+            let group = Vec::from_iter(entries.into_iter().map(|entry| (entry, None)));
+            self.apply_with_room(group).await?;
             tokio::task::yield_now().await;
         }
         // Raft assumes that its initial state is on disk.
         let mut flush = self.get_snapshot_builder().await;
         flush.build_snapshot().await.map(drop)
+    }
+
+    /// Committed commands cannot be rejected, so they wait for memory and disk space.
+    async fn apply_with_room(&mut self, group: Vec<EntryResponder<TypeConfig>>) -> io::Result<()> {
+        let _memory = match self.memory.unreserved_bytes(allowance_bytes(&group)) {
+            Some(bytes) => {
+                let command_bytes: usize =
+                    group.iter().map(|(entry, _)| log_store::size(entry)).sum();
+                Some(Box::pin(self.memory.reserve_committed(bytes, command_bytes)).await)
+            }
+            None => None,
+        };
+        self.apply_all(group)?;
+        if !self.postponed.is_empty() {
+            Box::pin(self.apply_postponed()).await?;
+        }
+        Ok(())
+    }
+
+    /// Meanwhile the disk counts as stalled, so the node takes on nothing new, and another node can lead.
+    async fn apply_postponed(&mut self) -> io::Result<()> {
+        let (disk, published) = (self.log.disk.clone(), Arc::clone(&self.published));
+        let (_blocked, mut pause) = (disk.blocked(), Duration::from_secs(1));
+        while !self.postponed.is_empty() {
+            if tokio::time::timeout(pause, published.stopped.wait())
+                .await
+                .is_ok()
+            {
+                return Err(io::Error::other("stopped while waiting for disk space"));
+            }
+            pause = PAUSE_MAX.min(pause * 2);
+            let group = std::mem::take(&mut self.postponed);
+            self.apply_all(group)?;
+        }
+        Ok(())
     }
 
     /// As one group, but for the commands that stand alone.
@@ -111,6 +157,10 @@ impl StateMachine {
     }
 
     fn apply_group(&mut self, group: Vec<EntryResponder<TypeConfig>>) -> io::Result<()> {
+        if !self.postponed.is_empty() {
+            self.postponed.extend(group);
+            return Ok(());
+        }
         let mut commands: Vec<Arc<Command>> = Vec::with_capacity(group.len());
         let mut earlier_membership = None;
         for (entry, _) in &group {
@@ -139,6 +189,17 @@ impl StateMachine {
         let applied = self.apply_commands(&commands, bytes, raft, indexes);
         if matches!(applied, Err(StoreError::Record(BadRecord::Checksum))) {
             self.region.engine().note_damage();
+        }
+        if let Err(StoreError::Engine(EngineError::DiskFull {
+            reserve_bytes: 1.., ..
+        })) = &applied
+        {
+            tracing::error!("a committed write is waiting for disk space; enlarge the volume");
+            if let Some(membership) = earlier_membership {
+                self.place = Place::new(self.place.applied, membership);
+            }
+            self.postponed = group;
+            return Ok(());
         }
         let Some(applied) = applied.map_err(|e| codec::invalid(&e))? else {
             // Nothing was applied. One at a time, each command releases its replies before the next one runs.
@@ -234,7 +295,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             if group.is_empty() {
                 return Ok(());
             }
-            self.apply_all(group).inspect_err(|error| {
+            self.apply_with_room(group).await.inspect_err(|error| {
                 tracing::error!(%error, "cannot update the stored state; stopping this node");
                 self.published.fail(error.to_string());
             })?;
@@ -299,6 +360,15 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let data = SnapshotData::Checkpoint(checkpoint, bytes, self.work);
         Ok(Some(snapshot(self.place.clone(), data)))
     }
+}
+
+/// Requests run one at a time, so a group needs only its largest allowance.
+fn allowance_bytes(group: &[EntryResponder<TypeConfig>]) -> usize {
+    let all = group.iter().map(|(entry, _)| match &entry.payload {
+        EntryPayload::Normal(proposal) => proposal.command.allowance_bytes(),
+        EntryPayload::Blank | EntryPayload::Membership(_) => 0,
+    });
+    all.max().unwrap_or(0)
 }
 
 /// What is there to be applied, as much as one group takes; nothing at the end.

@@ -48,7 +48,7 @@ impl Admission {
 
     /// The same for a request: one that only deletes is taken out of a full disk's reserve.
     pub fn may_write(&self, request: &Request) -> Result<(), WriteError> {
-        self.may_originate_if(|| {
+        let makes_room = || {
             let catalog = self.raft.catalog();
             let deletes = |intent: &Intent| {
                 matches!(
@@ -60,7 +60,14 @@ impl Admission {
             let batch = atoll_core::types::mixed::Batch::of(&request.intents).unwrap_or_default();
             (request.intents.iter().all(deletes) || batch.is_some_and(|it| it.makes_room()))
                 && self.raft.has_reserve()
-        })?;
+        };
+        self.may_originate_if(makes_room)?;
+        // The shortest fields triple in size.
+        if let Some(full) = self.raft.lacks_room_for(3 * request.size())
+            && !makes_room()
+        {
+            return Err(WriteError::DiskFull(full));
+        }
         self.raft.check_announced()
     }
 

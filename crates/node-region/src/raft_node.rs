@@ -4,7 +4,7 @@
 
 pub(crate) mod readings;
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
@@ -29,6 +29,11 @@ use atoll_store::{Catalog, Command, Identity, Outcome, StoreError, Upkeep};
 
 use crate::introduction;
 
+/// The reserve of a disk that is not full has room for a smaller entry.
+const LARGE_ENTRY_BYTES: usize = 8 << 20;
+/// An entry and its slots take about four times its size, and a spill needs two copies and a margin.
+const DISK_PER_ENTRY_BYTE: u64 = 9;
+
 /// The handle through which components read the region's state and propose commands.
 pub struct RaftNode {
     host: Arc<Host>,
@@ -45,6 +50,8 @@ pub struct RaftNode {
     pub region_nodes: NodeClient,
     readings: readings::Readings,
     disk: Mutex<Option<String>>,
+    /// The size of a replicated entry that is waiting for disk space, or 0.
+    pub(crate) waiting_entry_bytes: AtomicUsize,
     /// Set once the region's log was seen to have what every region's begins with.
     begun: OnceLock<()>,
     /// Caches a negative [`RaftNode::awaits_restore`], which every request calls.
@@ -76,6 +83,7 @@ impl RaftNode {
             region_nodes,
             readings: readings::Readings::default(),
             disk: Mutex::default(),
+            waiting_entry_bytes: AtomicUsize::new(0),
             begun: OnceLock::new(),
             needs_no_restore: AtomicBool::new(false),
         });
@@ -175,6 +183,18 @@ impl RaftNode {
 
     pub(crate) fn set_full_disk(&self, problem: Option<String>) {
         *self.disk.lock().unwrap_or_else(PoisonError::into_inner) = problem;
+    }
+
+    /// Why the disk cannot take an entry of this size. Small entries cause no I/O.
+    pub(crate) fn lacks_room_for(&self, entry_bytes: usize) -> Option<String> {
+        if entry_bytes < LARGE_ENTRY_BYTES {
+            return None;
+        }
+        let (needed, free) = (
+            DISK_PER_ENTRY_BYTE * entry_bytes as u64,
+            readings::disk(self)?.free_bytes,
+        );
+        (free < needed).then(|| format!("a large write needs {needed} bytes of disk space, but {free} are free. Enlarge the volume or free disk space"))
     }
 
     /// Half of the reserve stays for flushing, compacting and truncating.

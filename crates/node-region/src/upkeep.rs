@@ -1,6 +1,7 @@
 //! The list of a node's chores.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use atoll_store::Catalog;
@@ -143,6 +144,11 @@ async fn watch_disk(inner: Arc<LocalRegion>) {
             .ok()
             .and_then(Result::err)
             .map(|error| error.to_string());
+        if !inner.raft.group.leads() {
+            inner.raft.waiting_entry_bytes.store(0, Ordering::Relaxed);
+        }
+        let waiting = inner.raft.waiting_entry_bytes.load(Ordering::Relaxed);
+        let full = full.or_else(|| inner.raft.lacks_room_for(waiting));
         let full = full.or_else(|| inner.raft.group.lacks_room());
         inner.raft.set_full_disk(full);
         inner.state_server.release_checkpoints();

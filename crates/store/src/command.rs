@@ -266,6 +266,18 @@ impl Command {
         matches!(self, Command::Configure { collections } if collections.iter().any(|spec| !spec.rules.is_empty() || spec.data_type.has_key_index()))
     }
 
+    /// The largest memory allowance of its requests, or 0.
+    #[must_use]
+    pub fn allowance_bytes(&self) -> usize {
+        let (Command::Write { requests, .. } | Command::Upkeep(Upkeep::Propose { requests, .. })) =
+            self
+        else {
+            return 0;
+        };
+        let mib: Option<u32> = requests.iter().map(|request| request.allowance.0).max();
+        (mib.unwrap_or(0) as usize) << 20
+    }
+
     /// How many entries with data it may add.
     pub(crate) fn entries(&self) -> usize {
         match self {

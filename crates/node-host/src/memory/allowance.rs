@@ -6,9 +6,13 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::{COMMAND_BYTES_MAX, MemoryBudget, MemoryError, Pool, Reservation, WAIT, write_bytes};
+use super::{
+    COMMAND_BYTES_MAX, MemoryBudget, MemoryError, Pool, Reservation, SMALL_BYTES, WAIT, write_bytes,
+};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// A client that holds memory can itself be waiting for apply, so a committed write must not wait forever.
+const COMMITTED_WAIT: Duration = Duration::from_secs(30);
 /// A write has already reserved up to this multiple of its logged size. Very short Redis arguments come closest.
 const RESERVED_PER_BYTE: usize = 128;
 
@@ -47,6 +51,28 @@ impl MemoryBudget {
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
+    }
+
+    /// The part of a committed write's allowance that is not reserved on this node, as on a follower.
+    pub fn unreserved_bytes(&self, allowance_bytes: usize) -> Option<usize> {
+        let reserved = self.first_allowance_bytes()? + self.reserved_bytes(Pool::Apply);
+        // Allowances are rounded up.
+        allowance_bytes
+            .checked_sub(reserved)
+            .filter(|bytes| *bytes > SMALL_BYTES)
+    }
+
+    /// Reserves memory for a committed write. Keeps new large requests out, and waits for those that have begun.
+    pub async fn reserve_committed(&self, bytes: usize, command_bytes: usize) -> Reservation {
+        // A turn in the pool could belong to a later write, which waits for this one.
+        let reservation = self.charge(Pool::Apply, bytes);
+        // Small requests never drain, and have the last eighth of the limit.
+        let needed = bytes.min(self.plan().request_bytes_max() / 8 * 7);
+        let deadline = Instant::now() + COMMITTED_WAIT;
+        while self.spare_bytes(command_bytes) < needed && Instant::now() < deadline {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        reservation
     }
 
     /// What other work leaves to a write. Waiting for its own reservations would never end.

@@ -3,6 +3,7 @@
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use atoll_replication::delivery::Ready;
@@ -101,8 +102,21 @@ impl Inbound {
         }));
     }
 
-    /// A full disk takes only deletes, and the entries before them.
+    /// A full disk takes only deletes, and the entries before them. A disk without room for the next entry counts as full.
     fn proposal_bytes(&mut self) -> usize {
+        let next = self
+            .inbox
+            .peek_ready()
+            .next()
+            .map(|(_, frame)| frame.size());
+        let waiting = next.filter(|bytes| self.node.raft.lacks_room_for(*bytes).is_some());
+        self.node
+            .raft
+            .waiting_entry_bytes
+            .store(waiting.unwrap_or(0), Ordering::Relaxed);
+        if waiting.is_some() {
+            return 0;
+        }
         if self.node.raft.full_disk().is_none() {
             self.reserve = None;
             return PROPOSAL_BYTES;

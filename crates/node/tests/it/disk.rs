@@ -3,15 +3,16 @@
 #![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
 
 use std::net::SocketAddr;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
 use atoll_core::intent::Action;
 use atoll_core::{Level, Value};
 use atoll_node::{Node, NodeConfig, Running, Surroundings, WriteError};
-use atoll_store::Written;
-use atoll_store::engine::MemoryEngine;
+use atoll_store::engine::{Direction, Family, MemoryEngine, Read as _};
 use atoll_store::records::deferred;
+use atoll_store::{Request, Written};
 use atoll_testkit::Port;
 
 use crate::support::{request, until};
@@ -133,4 +134,72 @@ async fn a_deferred_delete_pauses_while_the_reserve_is_used_up() {
     .await;
     eu.stop().await;
     us.stop().await;
+}
+
+/// The same action for ten keys of 1,000 bytes.
+fn batch(collection: &str, action: &Action) -> Request {
+    let one =
+        |number: u32| request(collection, &format!("{number:x<1000}"), action.clone()).intents;
+    Request::new((0..10).flat_map(one).collect())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn without_room_a_large_write_is_rejected_and_a_large_entry_waits() {
+    let ports = [Port::take(), Port::take()];
+    let [at_eu, at_us] = ports.each_ref().map(|port| port.address);
+    let (eu, disk) = start("eu", at_eu, ("us", at_us)).await;
+    let (us, _) = start("us", at_us, ("eu", at_eu)).await;
+    let large = batch(
+        "pages",
+        &Action::Put(Value::json(format!("{:?}", "x".repeat(900_000)))),
+    );
+
+    disk.set_free_bytes(20 << 20);
+    write(&eu).await.unwrap();
+    let rejected = eu.node().write(large.clone()).await;
+    assert!(matches!(rejected, Err(WriteError::DiskFull(_))));
+    let session = us.node().write(large).await.unwrap().session;
+    let raft = eu.node().raft();
+    until("the disk counts as full", async || {
+        raft.full_disk().is_some()
+    })
+    .await;
+    assert!(raft.reach(&session, Duration::ZERO).await.is_err());
+
+    disk.set_free_bytes(u64::MAX);
+    raft.reach(&session, PATIENCE).await.unwrap();
+    eu.stop().await;
+    us.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_committed_write_waits_for_room_to_spill() {
+    let ports = [Port::take(), Port::take()];
+    let [at_eu, at_us] = ports.each_ref().map(|port| port.address);
+    let (eu, disk) = start("eu", at_eu, ("us", at_us)).await;
+    let slots = || -> usize {
+        let mut count: usize = 0;
+        let scanned = disk.scan_prefix(Family::State, b"carts", Direction::Forward, &mut |_, _| {
+            count += 1;
+            ControlFlow::Continue(())
+        });
+        scanned.unwrap();
+        count
+    };
+    let fields = Vec::from_iter((0..10_000).map(|n| format!(r#""f{n}": 1"#))).join(",");
+    let fill = Action::Ops(format!(r#"{{"put": {{{fields}}}}}"#).into());
+
+    disk.set_stages_fit(false);
+    assert!(eu.node().write(batch("carts", &fill)).await.is_err());
+    assert!(eu.node().raft().group.disk_stalled().is_some());
+    assert!(!eu.node().readiness().ready);
+    assert_eq!(slots(), 0);
+
+    disk.set_stages_fit(true);
+    until("the node accepts writes again", async || {
+        write(&eu).await.is_ok()
+    })
+    .await;
+    assert!(slots() >= 100_000);
+    eu.stop().await;
 }

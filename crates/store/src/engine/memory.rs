@@ -14,7 +14,7 @@ use std::{
 use bytes::Bytes;
 
 use super::{
-    Batch, Change, Direction, Disk, Engine, EngineError, Family, Read, Visit, is_empty_range,
+    Batch, Change, Direction, Disk, Engine, EngineError, Family, Read, Stage, Visit, is_empty_range,
 };
 
 /// An [`Engine`] that lives as long as its process, or as the simulator lets it.
@@ -67,6 +67,11 @@ impl MemoryEngine {
     /// Sets the reserve that a full disk reports. With the default of one byte, deletes are still accepted.
     pub fn set_reserve_bytes(&self, reserve_bytes: u64) {
         self.write().reserve_bytes = reserve_bytes;
+    }
+
+    /// Makes [`Engine::stage`] fail for lack of space, or succeed again.
+    pub fn set_stages_fit(&self, stages_fit: bool) {
+        self.write().stages_fit = stages_fit;
     }
 
     /// From here on the Raft log cannot be written any more, and everything else can.
@@ -167,6 +172,17 @@ impl Engine for MemoryEngine {
         Ok(())
     }
 
+    fn stage(&self) -> Result<Stage, EngineError> {
+        if self.read().stages_fit {
+            return Ok(Stage::in_memory());
+        }
+        Err(EngineError::DiskFull {
+            directory: PathBuf::from("memory"),
+            free_bytes: 0,
+            reserve_bytes: 1,
+        })
+    }
+
     fn checkpoint(&self) -> Result<Arc<dyn Read>, EngineError> {
         self.flush()?;
         let mut families = self.read().families.clone();
@@ -226,6 +242,7 @@ struct Inner {
     free_bytes: u64,
     reserve_bytes: u64,
     is_log_broken: bool,
+    stages_fit: bool,
 }
 
 impl Default for Inner {
@@ -239,6 +256,7 @@ impl Default for Inner {
             free_bytes: u64::MAX,
             reserve_bytes: 1,
             is_log_broken: false,
+            stages_fit: true,
         }
     }
 }

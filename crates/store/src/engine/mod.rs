@@ -178,7 +178,7 @@ pub trait Engine: Read {
     ///
     /// # Errors
     /// [`EngineError`]. Nothing of the stage is visible then, and nothing may be committed until the engine is reopened, which may
-    /// complete this commit.
+    /// complete this commit. The exception is [`EngineError::DiskFull`] with a reserve, after which the caller may try again.
     fn commit_stage(&self, stage: Stage) -> Result<(), EngineError> {
         let mut batch = Batch::new();
         stage.into_batch(&mut batch)?;

@@ -33,7 +33,7 @@ pub enum EngineError {
         directory: PathBuf,
         /// Left on the file system.
         free_bytes: u64,
-        /// Kept back from new writes.
+        /// Kept back from new writes. 0 if a write has failed; otherwise, a check has failed before anything changed.
         reserve_bytes: u64,
     },
     /// The operating system or RocksDB refused.
