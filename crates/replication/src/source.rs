@@ -26,6 +26,8 @@ use crate::message::{
 
 /// A large mesh spaces heartbeats no further. Failover wants one in every third of `failoverAfter`, which may be 1 s.
 const PACED_HEARTBEAT_MAX: Duration = Duration::from_millis(200);
+/// After a batch of this many entries, a link lingers twice as long, which halves the target's commits and syncs under heavy load.
+const HEAVY_ENTRIES: u32 = 16;
 
 /// Bounds of a [`Source`].
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -352,7 +354,9 @@ impl Source {
             if let Some(batch) = self.batch(log)? {
                 let is_busy = was_under_way || batch.count > 1;
                 if is_busy && !self.more {
-                    self.lingers_until = now.elapsed + self.limits.linger * self.pace;
+                    let load_pace = if batch.count < HEAVY_ENTRIES { 1 } else { 2 };
+                    let linger = self.limits.linger * self.pace.max(load_pace);
+                    self.lingers_until = now.elapsed + linger;
                 }
                 return Ok(Some(Downstream::Batch(batch)));
             }

@@ -498,6 +498,21 @@ fn the_log_can_be_ignored_only_while_a_link_lingers() {
 }
 
 #[test]
+fn a_link_lingers_longer_only_while_its_load_is_heavy() {
+    let (mut source, mut log) = lingering();
+    for (ms, entries, linger_ms) in [(100, 15, 4), (104, 16, 8), (112, 15, 4)] {
+        let end = log.end();
+        log.entries
+            .extend((1..=entries).map(|n| (Dot::new(A, end + n), None)));
+        assert_ne!(batch(&mut source, &log, ms), "");
+        assert_eq!(
+            source.linger_remaining(at(ms).elapsed),
+            Some(Duration::from_millis(linger_ms))
+        );
+    }
+}
+
+#[test]
 fn a_backlog_is_sent_without_lingering() {
     let (mut source, mut log) = lingering();
     log.entries
