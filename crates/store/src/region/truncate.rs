@@ -1,12 +1,13 @@
 //! Truncating the log. What leaves is a stable prefix in order of arrival: an entry that is gone has then replaced nothing
 //! that a later one could conflict with. Slots that are due with it are looked at first, and old tombstones are swept.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
 
-use atoll_core::state::ReadState;
-use atoll_core::{Dot, Entry, Timestamp, VersionVector, sweep, wire};
+use atoll_core::state::{ReadState, SlotName};
+use atoll_core::{Dot, Entry, Level, Timestamp, VersionVector, sweep, wire};
 
 use super::{Outcome, Work};
 use crate::engine::Family;
@@ -139,6 +140,7 @@ impl Work<'_> {
         let end = due::key(leaving.dropped + 1, b"");
         let mut stopped_at = due.next.filter(|next| *next < end);
         let mut sweeps = self.next_entry(now);
+        let mut swept = BTreeSet::<SlotName>::new();
         let mut counters = Vec::new();
         let deferred = self.tx.deferred()?;
         for (key, value) in due.pairs.into_iter().take_while(|(key, _)| *key < end) {
@@ -176,7 +178,8 @@ impl Work<'_> {
             counters.extend(collected);
             self.tx
                 .set_due(&at, progress.again_at.or(comes_again.then_some(again_at)))?;
-            if is_swept {
+            // A slot can be due with several entries. A second sweep would finish the slices of the first at once.
+            if is_swept && (self.catalog.level < Level::BULK_DELETES || swept.insert(at.clone())) {
                 horizon.spend(self.tx.each_below(&at, &mut |_, _| {})?);
                 sweeps.operations.push(sweep::operation(&at, &slot));
             }
