@@ -321,8 +321,13 @@ mod tests {
             let mut world =
                 World::new(Dice::new(!seed), vec![Box::new(expiry)], Vec::new(), None).unwrap();
             world.begin().unwrap();
-            (0..300_usize).any(|step| {
-                world.step(step % REGIONS).unwrap();
+            world.play_steps().unwrap();
+            // The key is collected only once the writes have stopped.
+            (0..4).any(|_| {
+                world.store.settle().unwrap();
+                world.store.now_ms += HOURS_MS;
+                world.store.tell_stable(1).unwrap();
+                world.workloads[0].keep(&mut world.store, 1).unwrap();
                 let region = world.store.region(1);
                 region.catalog().collections.values().any(|spec| {
                     spec.data_type == DataType::Document

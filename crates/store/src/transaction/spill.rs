@@ -224,6 +224,7 @@ mod tests {
                 .map(|n| SlotName::root(&collection, &n.to_string().parse::<Key>().unwrap())),
         );
         let mut tx = Transaction::new(&engine, 0);
+        tx.limit(Limits::DEFAULT, Some(&engine));
         tx.decoded_bytes_max = 64 << 10;
         for root in &roots {
             tx.put_slot(root, slot.clone());
