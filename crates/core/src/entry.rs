@@ -438,6 +438,20 @@ impl Entry {
 }
 
 impl SlotWrite {
+    /// Whether the slots below its path stay as they are.
+    pub(crate) fn changes_one_slot(&self) -> bool {
+        match self {
+            SlotWrite::Assign { clear, .. } => !*clear,
+            SlotWrite::DropElements { .. } | SlotWrite::Sweep { .. } => false,
+            SlotWrite::Mark { .. }
+            | SlotWrite::Drop { .. }
+            | SlotWrite::Add { .. }
+            | SlotWrite::Reset { .. }
+            | SlotWrite::Collect { .. }
+            | SlotWrite::Retract { .. } => true,
+        }
+    }
+
     fn become_later(
         &mut self,
         later: Content,

@@ -25,7 +25,7 @@ use crate::writer::Keyed;
 ///
 /// An intent has seen what earlier ones of its entry did to the state, whatever its context. (A context cannot say so: a
 /// vector that covers the entry's dot covers all that its origin wrote before.) `extent` is what all intents of the
-/// entry have come to.
+/// entry have come to. Before the next call, the caller applies an operation that has writes, and appends it to `entry`.
 ///
 /// # Errors
 /// [`Failure`].
@@ -95,7 +95,7 @@ pub fn expand<S: ReadState>(
         collection: intent.collection.clone(),
         key: intent.key.clone(),
         lineage: types::lineage(&keyed, &writes)?.map(Arc::new),
-        context,
+        context: context.clone(),
         expires,
         merging,
         writes: writes.into(),
@@ -103,6 +103,7 @@ pub fn expand<S: ReadState>(
     field::check_values(lens.spec, &operation)?;
     extent.write(&operation)?;
     removals.put_into(&mut operation, extent)?;
+    keyed.note_write(&operation)?;
     Ok(operation)
 }
 
@@ -110,26 +111,14 @@ fn demand<S: ReadState>(
     keyed: &Keyed<'_, S>,
     precondition: Precondition,
 ) -> Result<(), Failure<S::Error>> {
-    let root = [(Path::root(), keyed.slot(&Path::root())?)];
-    let (mut present, mut fingerprint) = (
-        types::is_present(&keyed.lens, &root),
-        view::fingerprint(&root),
-    );
-    let mut text = crate::text::Text::default();
-    keyed.each_below(&Path::root(), &mut |path, slot| {
-        let one = [(path, slot)];
-        if keyed.lens.spec.data_type == crate::DataType::Text {
-            text.add_outline(&one);
-        } else {
-            // Any other key is present if one of its slots alone makes it so.
-            present = present || types::is_present(&keyed.lens, &one);
-        }
-        fingerprint = view::extend_fingerprint(fingerprint, &one);
-    })?;
-    present |= text.is_present();
+    let needs_fingerprint = matches!(precondition, Precondition::Matches(_));
+    let (present, fingerprint) = match keyed.summary(needs_fingerprint)? {
+        Some(summary) => (summary.present_slots > 0, summary.fingerprint),
+        None => examine(keyed).map(|(present, fingerprint)| (present, Some(fingerprint)))?,
+    };
     let (holds, problem) = match precondition {
         Precondition::Matches(tag) => (
-            fingerprint == tag,
+            fingerprint == Some(tag),
             "the key has changed since it was read; read it again, then retry",
         ),
         Precondition::Absent => (!present, "the key already exists"),
@@ -140,4 +129,26 @@ fn demand<S: ReadState>(
     } else {
         Err(Rejection::PreconditionFailed(problem.into()).into())
     }
+}
+
+/// Reads the whole key. Returns whether it is present, and its fingerprint.
+fn examine<S: ReadState>(keyed: &Keyed<'_, S>) -> Result<(bool, u128), Failure<S::Error>> {
+    let root = [(Path::root(), keyed.slot(&Path::root())?)];
+    let (mut present, mut fingerprint) = (
+        types::is_present(&keyed.lens, &root),
+        view::fingerprint(&root),
+    );
+    let mut text = crate::text::Text::default();
+    keyed.scan_key(&root[0].1, &mut |path, slot| {
+        let one = [(path, slot)];
+        if keyed.lens.spec.data_type == crate::DataType::Text {
+            text.add_outline(&one);
+        } else {
+            // Any other key is present if one of its slots alone makes it so.
+            present = present || types::is_present(&keyed.lens, &one);
+        }
+        fingerprint = view::extend_fingerprint(fingerprint, &one);
+    })?;
+    present |= text.is_present();
+    Ok((present, fingerprint))
 }

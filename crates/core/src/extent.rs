@@ -16,6 +16,7 @@ use crate::path::Path;
 use crate::rejection::Rejection;
 use crate::slot::{Slot, Version};
 use crate::state::{ReadState, SlotName};
+use crate::summary::Summaries;
 
 /// Largest entry, well below the 64 MiB that links take. The largest request, of the shortest fields, comes to 47 MiB.
 pub const ENTRY_BYTES_MAX: usize = 48 << 20;
@@ -52,6 +53,7 @@ pub struct Extent {
     bytes: Cell<usize>,
     slots_read: Cell<usize>,
     work: Cell<usize>,
+    pub(crate) summaries: Summaries,
 }
 
 impl Extent {
@@ -66,12 +68,7 @@ impl Extent {
 
     /// Counts the values of a slot that a scan has read.
     pub(crate) fn load(&self, slot: &Slot) {
-        self.spend(
-            slot.siblings
-                .iter()
-                .map(|one| one.content.value_bytes())
-                .sum(),
-        );
+        self.spend(slot.value_bytes());
     }
 
     /// Counts an operation.

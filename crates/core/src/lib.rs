@@ -64,6 +64,7 @@ pub mod scalar;
 pub mod selector;
 pub mod slot;
 pub mod state;
+mod summary;
 pub mod sweep;
 pub mod text;
 pub mod token;

@@ -173,6 +173,14 @@ impl Slot {
             .sum()
     }
 
+    /// The bytes of its versions' values.
+    pub(crate) fn value_bytes(&self) -> usize {
+        self.siblings
+            .iter()
+            .map(|version| version.content.value_bytes())
+            .sum()
+    }
+
     /// Empties everything in a copy that refers to its record.
     pub(crate) fn forget_values(&mut self) {
         self.inline_history = Bytes::new();

@@ -151,7 +151,7 @@ impl<'a> Deferral<'a> {
                     None => self.keep(path, &[]),
                 }
                 removals.push(offset);
-            } else if changes_one_slot(&write) && !self.is_too_large() {
+            } else if write.changes_one_slot() && !self.is_too_large() {
                 self.keep(path, &[offset]);
             } else {
                 return None;
@@ -267,17 +267,4 @@ pub(super) fn slice_share(path: &Path, slot: &Slot) -> usize {
 
 fn write_at(operation: &Operation, offset: usize) -> Option<Cow<'_, SlotWrite>> {
     operation.writes.read_at(offset).map(|(write, _)| write)
-}
-
-fn changes_one_slot(write: &SlotWrite) -> bool {
-    match write {
-        SlotWrite::Assign { clear, .. } => !*clear,
-        SlotWrite::DropElements { .. } | SlotWrite::Sweep { .. } => false,
-        SlotWrite::Mark { .. }
-        | SlotWrite::Drop { .. }
-        | SlotWrite::Add { .. }
-        | SlotWrite::Reset { .. }
-        | SlotWrite::Collect { .. }
-        | SlotWrite::Retract { .. } => true,
-    }
 }

@@ -71,19 +71,17 @@ impl WriteCondition {
             return Err(Refusal::NotInForce.because(detail.into()).into());
         }
         let filter = self.filter(keyed.lens.spec)?;
-        let (mut slots, mut bytes) = (vec![(Path::root(), keyed.slot(&Path::root())?)], 0_usize);
-        keyed.each_below(&Path::root(), &mut |path, slot| {
+        let root: Slot = keyed.slot(&Path::root())?;
+        let (mut slots, mut bytes) = (Vec::<(Path, Slot)>::new(), 0_usize);
+        keyed.scan_fields(&root, filter.field_paths(), &mut |path, slot| {
             if bytes <= FIELD_BYTES_MAX && filter.needs(&path) {
-                let values = slot
-                    .siblings
-                    .iter()
-                    .map(|version| version.content.value_bytes());
                 bytes += 32
                     + path.as_bytes().len()
-                    + values.sum::<usize>().max(slot.held_bytes() / HELD_DIVISOR);
+                    + slot.value_bytes().max(slot.held_bytes() / HELD_DIVISOR);
                 slots.push((path, slot));
             }
         })?;
+        slots.insert(0, (Path::root(), root));
         if bytes > FIELD_BYTES_MAX {
             let detail = format!(
                 "the condition's fields exceed {FIELD_BYTES_MAX} bytes; name smaller fields, or use If-Match"

@@ -68,6 +68,10 @@ impl Filter {
         self.fields.needs(path)
     }
 
+    pub(super) fn field_paths(&self) -> &[Path] {
+        &self.fields.0
+    }
+
     /// Estimates the memory that [`Filter::matches`] uses.
     #[must_use]
     pub fn memory_bytes(&self, slots: &[(Path, Slot)]) -> usize {

@@ -7,7 +7,7 @@ use crate::rejection::Rejection;
 use crate::slot::Slot;
 
 /// A set of fields. The paths are sorted, and none is below another.
-pub struct Projection(Vec<Path>);
+pub struct Projection(pub(super) Vec<Path>);
 
 impl Projection {
     /// From comma-separated names, such as `name,address.city`. A backslash escapes the next character.

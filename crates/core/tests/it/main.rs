@@ -2,5 +2,6 @@
 
 mod agreement;
 mod laws;
+mod summaries;
 mod support;
 mod wire;

@@ -5,11 +5,14 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 
+use atoll_core::expiry::Expiry;
+use atoll_core::intent::{Action, Intent, Precondition};
+use atoll_core::selector::WriteCondition;
 use atoll_core::{Level, UpdateDelete};
 use atoll_store::mixed::Space;
 use atoll_store::{Command, Region};
 
-use super::commands::{at, intent, ops, put, request};
+use super::commands::{at, intent, ops, patch, provided, put, request};
 use super::counting::Counting;
 use super::engines::identity;
 use super::large::regions_with;
@@ -61,6 +64,52 @@ fn a_streamed_put_does_not_read_an_object_again_for_each_ancestor() {
         engine.reads.load(Ordering::Relaxed)
     });
     assert!(shallow > 2000 && deep < 2 * shallow, "{shallow} {deep}");
+}
+
+#[test]
+fn a_batch_does_not_read_a_large_key_again_for_each_condition() {
+    let fields = Vec::from_iter((0..2000).map(|n| format!(r#""f{n}": 1"#))).join(",");
+    let mut regions = regions_with(1, Level::NEWEST, UpdateDelete::UpdateWins);
+    regions.write(
+        0,
+        1,
+        &[intent(
+            "m",
+            "k",
+            ops(&format!(r#"{{"put": {{{fields}}}}}"#)),
+        )],
+    );
+    let created = intent("d", "k", put(&format!("{{{fields}}}")));
+    regions.write(0, 2, &[created]);
+    let round = [
+        Intent {
+            expiry: Some(Expiry::After(60_000)),
+            ..intent("m", "k", Action::Touch)
+        },
+        provided(
+            Precondition::Present,
+            intent("m", "k", ops(r#"{"increment": {"n": 1}}"#)),
+        ),
+        Intent {
+            condition: Some(Box::new(WriteCondition {
+                selector: Bytes::from(r#"{"f1": 1}"#),
+                merged: Vec::new(),
+            })),
+            ..intent("d", "k", patch(r#"{"f2": 2}"#))
+        },
+    ];
+    let repeated =
+        |rounds: usize| Vec::from_iter(round.iter().cycle().take(rounds * round.len()).cloned());
+    let [few, many] = [2_usize, 50].map(|rounds| {
+        let (engine, mut region) = replayed(&regions);
+        let (now, requests) = (at(3), vec![request(&repeated(rounds))]);
+        region
+            .apply(&[Command::Write { now, requests }], Bytes::new())
+            .unwrap();
+        engine.reads.load(Ordering::Relaxed)
+    });
+    assert!(few > 4000 && many < few + 2000, "{few} {many}");
+    assert!(regions.write(0, 3, &repeated(50)).is_some());
 }
 
 fn reads_of(pair: &Pair, line: &str) -> usize {
