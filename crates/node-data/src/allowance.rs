@@ -1,7 +1,8 @@
 //! Finds the memory that a write needs in apply, by proposing it with growing [allowances](Allowance).
 
 use atoll_core::Allowance;
-use atoll_node_host::memory::{MemoryBudget, MemoryError, Pool, Reservation};
+use atoll_node_host::memory::{MemoryBudget, MemoryError, Pool, Reservation, STANDARD_BYTES};
+use atoll_node_host::tasks::Tasks;
 use atoll_store::Request;
 
 /// Only a write that competes for memory needs more than four.
@@ -22,7 +23,7 @@ impl Attempts {
         self.needed_bytes = needed_bytes;
     }
 
-    /// Sets the allowance of the next attempt. The caller holds the reservation until that attempt is applied.
+    /// Sets the allowance of the next attempt. An attempt with a reservation must use [`run_reserved`].
     pub(crate) async fn grant(
         &mut self,
         budget: &MemoryBudget,
@@ -36,14 +37,118 @@ impl Attempts {
         if self.retries > RETRIES_MAX {
             return Err(budget.reject(Pool::Apply, MemoryError::Busy));
         }
-        // Without a least step, a write that is too large for the node would wait for the last bytes that others hold.
-        let bytes = self
+        // Without a least step, a write that competes for memory would use up its retries.
+        let mut bytes = self
             .needed_bytes
             .saturating_sub(first)
             .max(self.reserved_bytes / 8 * 9);
-        let reservation = Box::pin(budget.admit_to_apply(bytes, request.size())).await?;
+        // Only the write's own need can make it too large.
+        let most: usize = budget.plan().request_bytes_max();
+        if Allowance::covering(first + most)
+            .check(self.needed_bytes)
+            .is_ok()
+        {
+            bytes = bytes.min(most);
+        }
+        let reservation = Box::pin(budget.admit_to_apply(bytes, request.size()))
+            .await
+            .map_err(with_sufficient_limit)?;
         self.reserved_bytes = reservation.bytes();
         request.allowance = Allowance::covering(first + self.reserved_bytes);
         Ok(Some(reservation))
+    }
+}
+
+/// Holds `memory` until `attempt` ends, even if the caller is cancelled: a proposed write is still applied. `None` if the node stops.
+pub(crate) async fn run_reserved<T: Send + 'static>(
+    tasks: &Tasks,
+    memory: Reservation,
+    attempt: impl Future<Output = T> + Send + 'static,
+) -> Option<T> {
+    let (sender, receiver) = tokio::sync::oneshot::channel::<T>();
+    tasks.spawn_until_stopped(async move {
+        let result: T = attempt.await;
+        drop(memory);
+        let _ = sender.send(result);
+    });
+    receiver.await.ok()
+}
+
+/// Apply stops counting at the allowance, so the need is a lower bound. The largest allowance of a standard node exceeds the work
+/// limit of a Redis transaction and the largest entry together.
+fn with_sufficient_limit(error: MemoryError) -> MemoryError {
+    match error {
+        MemoryError::NodeTooSmall {
+            limit_bytes,
+            needed_bytes,
+        } => MemoryError::NodeTooSmall {
+            limit_bytes,
+            needed_bytes: needed_bytes.max(STANDARD_BYTES),
+        },
+        MemoryError::Busy => error,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use atoll_node_host::memory::Plan;
+    use futures_util::FutureExt as _;
+
+    use super::*;
+
+    const MIB: usize = 1 << 20;
+
+    /// Repeats a write of `write_mib` whose count stops just above each allowance, while reads hold `held_mib`.
+    async fn attempt(limit_mib: usize, held_mib: usize, write_mib: u32) -> Result<(), MemoryError> {
+        let budget = MemoryBudget::new(Plan::new(None, Some(limit_mib * MIB)));
+        let _held = budget.charge(Pool::Reads, held_mib * MIB);
+        let (mut attempts, mut request) = (Attempts::default(), Request::new(Vec::new()));
+        loop {
+            let _memory = attempts.grant(&budget, &mut request).await?;
+            if request.allowance.0 >= write_mib {
+                return Ok(());
+            }
+            attempts.exceeded(request.allowance.0 as usize * MIB + 1);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn other_requests_do_not_make_a_write_too_large() {
+        for held_mib in [0, 1, 20, 42] {
+            assert_eq!(attempt(512, held_mib, 384).await, Ok(()));
+            let larger = attempt(512, held_mib, 385).await;
+            assert!(
+                matches!(larger, Err(MemoryError::NodeTooSmall { .. })),
+                "{larger:?}"
+            );
+        }
+        for held_mib in [43, 100, 336] {
+            assert_eq!(attempt(512, held_mib, 384).await, Err(MemoryError::Busy));
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_small_node_names_a_limit_that_suffices() {
+        for limit_mib in [160, 256, 384] {
+            let result = attempt(limit_mib, 0, 304).await;
+            let Err(MemoryError::NodeTooSmall { needed_bytes, .. }) = result else {
+                panic!("{result:?}");
+            };
+            assert_eq!(attempt(needed_bytes / MIB, 0, 304).await, Ok(()));
+        }
+    }
+
+    #[tokio::test]
+    async fn a_cancelled_write_holds_its_memory_until_it_is_applied() {
+        let (budget, tasks) = (MemoryBudget::default(), Tasks::default());
+        let (apply, applied) = tokio::sync::oneshot::channel::<()>();
+        let write = run_reserved(&tasks, budget.charge(Pool::Apply, MIB), applied);
+        assert!(write.now_or_never().is_none());
+        tokio::task::yield_now().await;
+        assert_eq!(budget.reserved_bytes(Pool::Apply), MIB);
+        apply.send(()).unwrap();
+        tasks.tracker.close();
+        tasks.tracker.wait().await;
+        assert_eq!(budget.reserved_bytes(Pool::Apply), 0);
     }
 }

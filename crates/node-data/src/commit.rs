@@ -6,9 +6,9 @@ use atoll_api::http::WriteConcern;
 use atoll_client::otlp;
 use atoll_core::intent::{Action, Intent, Refusal, Rejection};
 use atoll_core::{Dot, RegionName, VersionVector};
-use atoll_store::{Request, Written};
+use atoll_store::{Catalog, Request, Written};
 
-use super::allowance::Attempts;
+use super::allowance::{Attempts, run_reserved};
 use super::requeue::cancelled_prefix;
 use super::scripts::ScriptStep;
 use super::session::shown_regions;
@@ -220,6 +220,30 @@ impl Data {
         } else {
             None
         };
+        let written: Written = if let Some(memory) = memory {
+            let data: Data = self.clone();
+            let attempt =
+                Box::pin(async move { data.propose_request(&catalog, request, within).await });
+            let result = run_reserved(&self.node().host().tasks, memory, attempt).await;
+            result.ok_or(DataError::Write(WriteError::Stopped))??
+        } else {
+            self.propose_request(&catalog, request, within).await?
+        };
+        drop(locked_keys);
+        let seen_by = self.confirm(&written, concern, within).await?;
+        Ok(Receipt {
+            written,
+            seen_by,
+            home: None,
+        })
+    }
+
+    async fn propose_request(
+        &self,
+        catalog: &Catalog,
+        request: Request,
+        within: Duration,
+    ) -> Result<Written, DataError> {
         let written = if catalog.is_held(&request) {
             Box::pin(self.node().consensus().write_by_majority(request, within)).await?
         } else if request.is_drop() {
@@ -229,13 +253,7 @@ impl Data {
         } else {
             self.node().write(request).await?
         };
-        drop((memory, locked_keys));
-        let seen_by = self.confirm(&written, concern, within).await?;
-        Ok(Receipt {
-            written,
-            seen_by,
-            home: None,
-        })
+        Ok(written)
     }
 
     /// Waits for the write concern of an earlier entry, and lists the reachable regions that have the entry.

@@ -78,6 +78,6 @@ test("a short write gets the memory that its stored data needs, or an error that
   const combine = async (/** @type {number} */ sources) => (await redis.pipeline(["multi", "incr runs", `bitop or b${" a".repeat(sources)}`, "exec"])).at(-1);
   // Each source counts 3 MB. The first allowance is 10 MiB, and the largest is 76 MiB.
   assert.deepEqual(await combine(8), [1, 1_000_000]);
-  assert.match(await combine(60), /needs a node with at least \d+ MiB of memory/);
+  assert.match(await combine(60), /needs a node with at least 512 MiB of memory/);
   assert.equal(await redis("get runs"), "1");
 });

@@ -42,8 +42,8 @@ impl MemoryBudget {
         let mut reservation = self.reserve(Pool::Apply, wanted).await;
         loop {
             let spare = self.spare_bytes(request_bytes);
-            if spare >= bytes {
-                reservation.record(wanted.min(spare));
+            if spare >= self.awaited_bytes(bytes) {
+                reservation.record(spare.clamp(bytes, wanted));
                 return Ok(reservation);
             }
             if Instant::now() >= deadline {
@@ -66,13 +66,17 @@ impl MemoryBudget {
     pub async fn reserve_committed(&self, bytes: usize, command_bytes: usize) -> Reservation {
         // A turn in the pool could belong to a later write, which waits for this one.
         let reservation = self.charge(Pool::Apply, bytes);
-        // Small requests never drain, and have the last eighth of the limit.
-        let needed = bytes.min(self.plan().request_bytes_max() / 8 * 7);
+        let needed = self.awaited_bytes(bytes);
         let deadline = Instant::now() + COMMITTED_WAIT;
         while self.spare_bytes(command_bytes) < needed && Instant::now() < deadline {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
         reservation
+    }
+
+    /// How much of a reservation must be spare. Small requests never drain, and have the last eighth of the limit.
+    fn awaited_bytes(&self, bytes: usize) -> usize {
+        bytes.min(self.plan().request_bytes_max() / 8 * 7)
     }
 
     /// What other work leaves to a write. Waiting for its own reservations would never end.
