@@ -1,12 +1,15 @@
 //! Finds the memory that a write needs in apply, by proposing it with growing [allowances](Allowance).
 
 use atoll_core::Allowance;
+use atoll_core::types::mixed::Batch;
 use atoll_node_host::memory::{MemoryBudget, MemoryError, Pool, Reservation, STANDARD_BYTES};
 use atoll_node_host::tasks::Tasks;
 use atoll_store::Request;
 
 /// Only a write that competes for memory needs more than four.
 const RETRIES_MAX: usize = 8;
+/// What apply counts for an element that a Redis command looks up and edits, with a margin.
+const ARGUMENT_BYTES: usize = 640;
 
 /// The attempts of one write.
 #[derive(Default)]
@@ -31,9 +34,17 @@ impl Attempts {
     ) -> Result<Option<Reservation>, MemoryError> {
         let first: Option<usize> = budget.first_allowance_bytes();
         request.allowance = first.map(Allowance::covering).unwrap_or_default();
-        let Some(first) = first.filter(|_| self.retries > 0) else {
+        let Some(first) = first else {
             return Ok(None);
         };
+        let most: usize = budget.plan().request_bytes_max();
+        if self.retries == 0 {
+            let Some(expected) = expected_above(first, request) else {
+                return Ok(None);
+            };
+            // An estimate never makes a write too large.
+            self.needed_bytes = expected.min(first + most);
+        }
         if self.retries > RETRIES_MAX {
             return Err(budget.reject(Pool::Apply, MemoryError::Busy));
         }
@@ -43,20 +54,36 @@ impl Attempts {
             .saturating_sub(first)
             .max(self.reserved_bytes / 8 * 9);
         // Only the write's own need can make it too large.
-        let most: usize = budget.plan().request_bytes_max();
         if Allowance::covering(first + most)
             .check(self.needed_bytes)
             .is_ok()
         {
             bytes = bytes.min(most);
         }
-        let reservation = Box::pin(budget.admit_to_apply(bytes, request.size()))
+        let mut reservation = Box::pin(budget.admit_to_apply(bytes, request.size()))
             .await
             .map_err(with_sufficient_limit)?;
+        if self.retries == 0 {
+            // The estimate has its own margin, and a larger reservation would keep reads out.
+            reservation.try_resize(bytes);
+        }
         self.reserved_bytes = reservation.bytes();
         request.allowance = Allowance::covering(first + self.reserved_bytes);
         Ok(Some(reservation))
     }
+}
+
+/// The need that follows from the request alone, if it exceeds `first_bytes`.
+fn expected_above(first_bytes: usize, request: &Request) -> Option<usize> {
+    let size: usize = request.size();
+    // An argument takes at least two bytes, so short requests need no decoding.
+    if size + size / 2 * ARGUMENT_BYTES <= first_bytes {
+        return None;
+    }
+    let batch: Batch = Batch::of(&request.intents).ok()??;
+    let arguments: usize = batch.calls.iter().map(|call| call.arguments.len()).sum();
+    let bytes: usize = size + arguments * ARGUMENT_BYTES;
+    (bytes > first_bytes).then_some(bytes)
 }
 
 /// Holds `memory` until `attempt` ends, even if the caller is cancelled: a proposed write is still applied. `None` if the node stops.
@@ -91,7 +118,12 @@ fn with_sufficient_limit(error: MemoryError) -> MemoryError {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+    use std::sync::Arc;
+
+    use atoll_core::types::mixed::{Call, Command, Protocol, Scope};
     use atoll_node_host::memory::Plan;
+    use bytes::Bytes;
     use futures_util::FutureExt as _;
 
     use super::*;
@@ -136,6 +168,43 @@ mod tests {
             };
             assert_eq!(attempt(needed_bytes / MIB, 0, 304).await, Ok(()));
         }
+    }
+
+    /// The first allowance of an `SADD` in MiB, while reads hold `held_mib`.
+    async fn first_allowance(
+        limit_mib: usize,
+        held_mib: usize,
+        members: usize,
+    ) -> Result<u32, MemoryError> {
+        let budget = MemoryBudget::new(Plan::new(None, Some(limit_mib * MIB)));
+        let _held = budget.charge(Pool::Reads, held_mib * MIB);
+        let batch = Batch {
+            scope: Arc::new(Scope {
+                database: "db".parse().unwrap(),
+                prefixes: BTreeMap::new(),
+            }),
+            calls: vec![Call {
+                command: Command::named(b"sadd").unwrap(),
+                arguments: vec![Bytes::from("123456"); members],
+                seed: 0,
+            }],
+            watched: Vec::new(),
+            protocol: Protocol::Resp3,
+        };
+        let (mut attempts, mut request) = (Attempts::default(), Request::new(batch.intents()));
+        let _memory = attempts.grant(&budget, &mut request).await?;
+        Ok(request.allowance.0)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_command_with_many_arguments_waits_for_memory_before_its_first_attempt() {
+        assert_eq!(first_allowance(512, 0, 249_000).await, Ok(154));
+        assert_eq!(
+            first_allowance(512, 300, 249_000).await,
+            Err(MemoryError::Busy)
+        );
+        assert_eq!(first_allowance(512, 336, 50_000).await, Ok(48));
+        assert!(first_allowance(160, 0, 249_000).await.is_ok());
     }
 
     #[tokio::test]
