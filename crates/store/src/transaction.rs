@@ -18,6 +18,7 @@ mod idempotency;
 mod index;
 mod ledger_changes;
 mod ledger_values;
+mod list_additions;
 mod mixed;
 mod overlay;
 mod parked;
@@ -108,6 +109,7 @@ pub(crate) struct Transaction<'a> {
     history: BTreeMap<Vec<u8>, Option<Superseded>>,
     ledger: RefCell<HashMap<ConflictId, CachedRow>>,
     entries: RefCell<entries::Entries>,
+    list_additions: RefCell<list_additions::ListAdditions>,
     keys: idempotency::Keys,
     twins: twins::Twins,
     values: ledger_values::Values,
@@ -164,6 +166,7 @@ impl<'a> Transaction<'a> {
             history: BTreeMap::new(),
             ledger: RefCell::default(),
             entries: RefCell::default(),
+            list_additions: RefCell::default(),
             keys: idempotency::Keys::default(),
             twins: twins::Twins::default(),
             values: ledger_values::Values::default(),
@@ -267,11 +270,13 @@ impl<'a> Transaction<'a> {
     /// Keeps an entry of this group at hand for [`ReadState::context_of`].
     pub(crate) fn remember(&mut self, entry: Entry) {
         self.entries.get_mut().add(entry);
+        self.list_additions.take();
     }
 
     /// Undoes [`Transaction::remember`].
     pub(crate) fn forget_entry(&mut self, dot: Dot) {
         self.entries.get_mut().remove(dot);
+        self.list_additions.take();
     }
 
     /// A ledger row, without keeping it at hand.

@@ -10,7 +10,7 @@ use atoll_core::apply::EntryWrite;
 use atoll_core::extent::READ_WORK;
 use atoll_core::state::{SlotName, WriteState as _};
 use atoll_core::types::mixed::{Kind, index as shapes};
-use atoll_core::{Dot, Entry, Key, Path, SlotWrite};
+use atoll_core::{Dot, Key, Path};
 
 use super::Transaction;
 use super::bulk::PART_BYTES;
@@ -21,11 +21,8 @@ use crate::records::slot_key;
 
 /// Each deleted range slows reads until it is compacted, so only a few long runs of slots become one.
 const RANGES_MAX: usize = 64;
-/// With more concurrent entries, or more bytes in them, the list is read instead of the log.
+/// With more concurrent entries, the list is read instead of the log.
 const CONCURRENT_ENTRIES_MAX: u64 = 8192;
-const CONCURRENT_BYTES_MAX: usize = 8 << 20;
-/// What a write counts beside its path and value.
-const WRITE_BYTES: usize = 64;
 
 impl Transaction<'_> {
     pub(super) fn drop_elements(
@@ -105,19 +102,10 @@ impl Transaction<'_> {
         if applied.ahead_of(context) > CONCURRENT_ENTRIES_MAX {
             return Ok(None);
         }
-        let (mut paths, mut bytes) = (BTreeSet::new(), 0);
-        for (replica, last) in applied.iter() {
-            for before in context.get(replica)..last {
-                let is_usable = self.with_entry(Dot::new(replica, before + 1), |entry| {
-                    // Whether a carrier is found under its own dot depends on grouping.
-                    entry.returns.is_none() && collect_elements(entry, root, &mut paths, &mut bytes)
-                })?;
-                if is_usable != Some(true) {
-                    return Ok(None);
-                }
-            }
-        }
-        Ok(Some(paths))
+        let dots = applied.iter().flat_map(|(replica, last)| {
+            (context.get(replica)..last).map(move |before| Dot::new(replica, before + 1))
+        });
+        self.added_elements(root, dots)
     }
 
     /// Reads the slots below `at` once, and deletes those that the write empties.
@@ -144,31 +132,6 @@ impl Transaction<'_> {
         deletes.end_run();
         Ok(self.base.write(deletes.ready)?)
     }
-}
-
-/// Adds the paths of an entry's list elements, and the size of all its writes. Returns `false` once that size is too large.
-fn collect_elements(
-    entry: &Entry,
-    root: &SlotName,
-    paths: &mut BTreeSet<Path>,
-    bytes: &mut usize,
-) -> bool {
-    for operation in &entry.operations {
-        let is_on_key = operation.key == root.key && operation.collection == root.collection;
-        for write in operation.writes.stream() {
-            *bytes += WRITE_BYTES + write.path().as_bytes().len();
-            if let SlotWrite::Assign { path, content, .. } = &*write {
-                *bytes += content.value_bytes();
-                if is_on_key && Kind::of(path).is_some_and(Kind::is_sequence) {
-                    paths.insert(path.clone());
-                }
-            }
-            if *bytes > CONCURRENT_BYTES_MAX {
-                return false;
-            }
-        }
-    }
-    true
 }
 
 /// Turns the slots of one key, in order, into deletes.

@@ -112,6 +112,36 @@ fn a_batch_does_not_read_a_large_key_again_for_each_condition() {
     assert!(regions.write(0, 3, &repeated(50)).is_some());
 }
 
+#[test]
+fn deleting_many_lists_does_not_decode_the_concurrent_entries_for_each() {
+    let [one, all] = ["del k0", "del k0 k1 k2 k3"].map(|delete| {
+        let mut pair = Pair::new(None);
+        pair.0.seats[1].set_bulk_deletes_min(2);
+        for n in 0..4 {
+            pair.run(1, 2, &format!("rpush k{n} a b c d e f g h"));
+        }
+        pair.0.settle();
+        for n in 0..4 {
+            pair.run(0, 3, &format!("rpush k{n} late, setrange s{n} 300000 x"));
+        }
+        pair.run(1, 3, delete);
+        let (engine, mut region) = replayed(&pair.0);
+        region.set_memory(256 << 10);
+        let before: usize = pair.0.commands[0].len();
+        pair.0.settle();
+        for command in &pair.0.commands[0][before..] {
+            region
+                .apply(std::slice::from_ref(command), Bytes::new())
+                .unwrap();
+        }
+        for key in delete.split(' ').skip(1) {
+            assert_eq!(pair.read(0, 4, &format!("lrange {key} 0 -1")), "late");
+        }
+        engine.entries_read.load(Ordering::Relaxed)
+    });
+    assert!(one >= 4 && all < one + 4, "{one} {all}");
+}
+
 fn reads_of(pair: &Pair, line: &str) -> usize {
     let ((engine, region), commands) = (replayed(&pair.0), batch(line, 0));
     Space::stored(&*engine, region.catalog())
