@@ -109,18 +109,22 @@ impl Inbound {
             .peek_ready()
             .next()
             .map(|(_, frame)| frame.size());
-        let waiting = next.filter(|bytes| self.node.raft.lacks_room_for(*bytes).is_some());
+        let too_large = next.filter(|bytes| self.node.raft.lacks_room_for(*bytes).is_some());
+        let bytes: usize = if too_large.is_none() && self.node.raft.full_disk().is_none() {
+            self.reserve = None;
+            PROPOSAL_BYTES
+        } else {
+            self.bytes_from_reserve()
+        };
+        let waiting: usize = too_large.filter(|_| bytes == 0).unwrap_or(0);
         self.node
             .raft
             .waiting_entry_bytes
-            .store(waiting.unwrap_or(0), Ordering::Relaxed);
-        if waiting.is_some() {
-            return 0;
-        }
-        if self.node.raft.full_disk().is_none() {
-            self.reserve = None;
-            return PROPOSAL_BYTES;
-        }
+            .store(waiting, Ordering::Relaxed);
+        bytes
+    }
+
+    fn bytes_from_reserve(&mut self) -> usize {
         let reserve = self.reserve.get_or_insert_default();
         let bytes = reserve.admit(self.inbox.peek_ready(), &self.node.vector());
         if bytes > 0 && self.node.raft.has_reserve() {

@@ -173,6 +173,29 @@ async fn without_room_a_large_write_is_rejected_and_a_large_entry_waits() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_large_entry_that_only_deletes_does_not_wait_for_room() {
+    let ports = [Port::take(), Port::take()];
+    let [at_eu, at_us] = ports.each_ref().map(|port| port.address);
+    let (eu, disk) = start("eu", at_eu, ("us", at_us)).await;
+    let (us, _) = start("us", at_us, ("eu", at_eu)).await;
+    for (action, free_bytes) in [
+        (Action::Put(Value::json("1")), u64::MAX),
+        (Action::Delete, 20 << 20),
+    ] {
+        disk.set_free_bytes(free_bytes);
+        // The keys alone exceed 8 MiB.
+        let one =
+            |number: u32| request("pages", &format!("{number:x<1000}"), action.clone()).intents;
+        let all = Request::new((0..8500).flat_map(one).collect());
+        let session = us.node().write(all).await.unwrap().session;
+        eu.node().raft().reach(&session, PATIENCE).await.unwrap();
+    }
+    assert_eq!(eu.node().raft().full_disk(), None);
+    eu.stop().await;
+    us.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_committed_write_waits_for_room_to_spill() {
     let ports = [Port::take(), Port::take()];
     let [at_eu, at_us] = ports.each_ref().map(|port| port.address);
