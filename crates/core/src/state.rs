@@ -123,6 +123,14 @@ pub trait ReadState {
         })
     }
 
+    /// The shortest possible [`ReadState::page_below`], for a reader that skips most slots.
+    ///
+    /// # Errors
+    /// When the storage fails.
+    fn next_below(&self, at: &SlotName, after: &Path) -> Result<SlotPage, Self::Error> {
+        self.page_below(at, Some(after))
+    }
+
     /// Visits the slots of [`ReadState::below`] with one page in memory, and returns their number.
     ///
     /// # Errors

@@ -1,4 +1,4 @@
-//! Remembers what conditions need to know of a large key, so that a batch does not read the key again for each of them.
+//! Remembers what conditions and PUTs need to know of a large key, so that a batch does not read the key again for each of them.
 //!
 //! Invariant: a summary gives the same result, and counts the same slots and work, as reading the key. It therefore needs no level.
 
@@ -20,7 +20,7 @@ const WRITES_MAX: usize = 4 * PARTS_MAX;
 /// No Document is nested this deeply.
 const DEPTH_MAX: usize = 128;
 
-/// The large keys that the conditions of one entry have read. A key gets its summary with the second read.
+/// The large keys that one entry has read. A key gets its summary with the second read.
 #[derive(Debug, Default)]
 pub(crate) struct Summaries(RefCell<BTreeMap<SlotName, Option<Known>>>);
 
@@ -43,11 +43,18 @@ pub(crate) struct Summary {
     pub(crate) fingerprint: Option<u128>,
 }
 
+impl Summary {
+    /// Whether looking up a slot is faster than scanning past one.
+    pub(crate) fn has_large_values(self) -> bool {
+        self.value_bytes > self.slots * LOOKUP_BYTES
+    }
+}
+
 /// Paths of a key, and whether each includes the slots below it.
 type Parts = BTreeMap<Path, bool>;
 
 impl<S: ReadState> Keyed<'_, S> {
-    /// Visits the slots below `root` for a condition, and remembers the key if it is large.
+    /// Visits the slots below `root`, and remembers the key if it is large.
     pub(crate) fn scan_key(
         &self,
         root: &Slot,

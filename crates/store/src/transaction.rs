@@ -512,6 +512,10 @@ impl ReadState for Transaction<'_> {
         Ok(self.read_below(at, None, usize::MAX)?.slots)
     }
 
+    fn next_below(&self, at: &SlotName, after: &Path) -> Result<SlotPage, StoreError> {
+        self.read_below(at, Some(after), 1)
+    }
+
     fn page_below(&self, at: &SlotName, after: Option<&Path>) -> Result<SlotPage, StoreError> {
         self.read_below(at, after, PAGE_BYTES.min(self.decoded_bytes_max))
     }

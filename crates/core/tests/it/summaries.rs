@@ -9,7 +9,9 @@ use atoll_core::extent::Extent;
 use atoll_core::intent::{Action, Intent, Precondition};
 use atoll_core::selector::WriteCondition;
 use atoll_core::view::{self, Lens};
-use atoll_core::{CollectionSpec, DataType, Entry, Key, Level, Policy, Timestamp, UpdateDelete};
+use atoll_core::{
+    CollectionSpec, DataType, Entry, Key, Level, Policy, Timestamp, UpdateDelete, Value,
+};
 use atoll_dice::Dice;
 
 use crate::support::replica::Replica;
@@ -41,7 +43,13 @@ fn conditions_on_a_remembered_document_equal_those_that_read_it() {
         r#"{"a": {"b": {"c": 2}, "d": 3}}"#,
         r#"{"a": null}"#,
     ]
-    .map(|text| Action::Patch(text.to_owned().into()));
+    .map(|text| {
+        [
+            Action::Patch(text.to_owned().into()),
+            Action::Put(Value::json(text.to_owned())),
+        ]
+    })
+    .concat();
     for seed in 1..=20 {
         compare(DataType::Document, &changes, seed);
     }

@@ -17,6 +17,7 @@ use crate::path::{Path, read_segment};
 use crate::provenance::{Births, Keeps};
 use crate::slot::{Slot, Version};
 use crate::state::ReadState;
+use crate::summary::Summary;
 use crate::types::parse::{Fields, json_content};
 use crate::view;
 use crate::writer::{Failure, Keyed, Writes};
@@ -31,12 +32,15 @@ type Slots = Vec<(Path, Slot)>;
 /// Makes the document equal to `fields`.
 pub(super) fn put<S: ReadState>(keyed: &Keyed<'_, S>, fields: &Fields) -> Writes<S> {
     let is_new = keyed.slot(&Path::root())?.siblings.is_empty();
-    let stored = if is_new {
-        Some(Vec::new())
+    let (stored, summary): (Option<Slots>, Option<Summary>) = if is_new {
+        (Some(Vec::new()), None)
+    } else if let Some(summary) = keyed.summary(false)? {
+        (None, Some(summary))
     } else {
-        load_if_small(keyed)?
+        (load_if_small(keyed)?, None)
     };
     let mut edit = Edit::new(keyed, stored.as_deref());
+    edit.seeks = summary.is_some_and(Summary::has_large_values);
     (edit.is_put, edit.stores_null) = (true, true);
     edit.object(&edit.field(Path::root(), None)?, fields)?;
     keyed.removals.set(edit.removals);
@@ -70,6 +74,8 @@ struct Edit<'a, S> {
     is_put: bool,
     /// All slots in path order, if a PUT has loaded them.
     whole: Option<&'a [(Path, Slot)]>,
+    /// Whether a PUT finds fields one by one, which skips the contents of deleted objects.
+    seeks: bool,
     /// Otherwise `null` removes a field.
     stores_null: bool,
     writes: Vec<SlotWrite>,
@@ -96,6 +102,7 @@ impl<'a, S: ReadState> Edit<'a, S> {
             keyed,
             is_put: false,
             whole,
+            seeks: false,
             stores_null: false,
             writes: Vec::new(),
             removals: Removals::new(keyed.entry.level, keyed.state.bulk_deletes_min()),
@@ -187,7 +194,7 @@ impl<'a, S: ReadState> Edit<'a, S> {
         wanted: &Fields,
     ) -> Result<(), Failure<S::Error>> {
         let (keyed, whole, first) = (self.keyed, self.whole, self.writes.len());
-        let guarded = keyed.lens.spec.guarded_field();
+        let (guarded, seeks) = (keyed.lens.spec.guarded_field(), self.seeks);
         let mut remove_among = |slots: &[(Path, Slot)]| -> Result<(), Failure<S::Error>> {
             for (field, slot) in left_out(slots, path, wanted) {
                 let start = self.writes.len();
@@ -209,13 +216,15 @@ impl<'a, S: ReadState> Edit<'a, S> {
         if let Some(slots) = whole {
             return remove_among(slots);
         }
-        // `load_if_small` has already counted these slots as work.
+        // `put` has already counted these slots as work.
         let (at, mut after) = (keyed.name(path), None::<Path>);
         loop {
-            let page = keyed
-                .state
-                .page_below(&at, after.as_ref())
-                .map_err(Failure::State)?;
+            let page = if seeks {
+                keyed.state.next_below(&at, after.as_ref().unwrap_or(path))
+            } else {
+                keyed.state.page_below(&at, after.as_ref())
+            };
+            let page = page.map_err(Failure::State)?;
             remove_among(page.slots.as_slice())?;
             let Some(next) = page.next else {
                 return Ok(());
@@ -355,13 +364,15 @@ fn load_if_small<S: ReadState>(keyed: &Keyed<'_, S>) -> Result<Option<Slots>, Fa
         .state
         .bulk_deletes_min()
         .saturating_mul(KEPT_BYTES_PER_ELEMENT);
-    let (mut slots, mut bytes) = (vec![(Path::root(), keyed.slot(&Path::root())?)], 0_usize);
-    keyed.each_below(&Path::root(), &mut |path, slot| {
+    let root: Slot = keyed.slot(&Path::root())?;
+    let (mut slots, mut bytes) = (vec![(Path::root(), Slot::default())], 0_usize);
+    keyed.scan_key(&root, &mut |path, slot| {
         bytes += SLOT_BYTES + path.as_bytes().len() + slot.held_bytes();
         if bytes <= bytes_max {
             slots.push((path, slot));
         }
     })?;
+    slots[0].1 = root;
     Ok((bytes <= bytes_max).then_some(slots))
 }
 

@@ -142,6 +142,37 @@ fn deleting_many_lists_does_not_decode_the_concurrent_entries_for_each() {
     assert!(one >= 4 && all < one + 4, "{one} {all}");
 }
 
+#[test]
+fn repeated_puts_skip_the_fields_of_deleted_objects() {
+    let fields = Vec::from_iter((0..200).map(|n| format!(r#""f{n}": "{n:x<3000}""#))).join(",");
+    let mut regions = regions_with(1, Level::NEWEST, UpdateDelete::UpdateWins);
+    let created = put(&format!(r#"{{"a": {{{fields}}}, "z": 1}}"#));
+    regions.write(0, 1, &[intent("d", "k", created)]);
+    let same = intent("d", "k", put(r#"{"z": 1}"#));
+    regions.write(0, 2, std::slice::from_ref(&same));
+    let [few, many] = [2_usize, 50].map(|puts| {
+        let (engine, mut region) = replayed(&regions);
+        let intents: Vec<Intent> = vec![same.clone(); puts];
+        let (now, requests) = (at(3), vec![request(&intents)]);
+        region
+            .apply(&[Command::Write { now, requests }], Bytes::new())
+            .unwrap();
+        engine.reads.load(Ordering::Relaxed)
+    });
+    assert!(few > 200 && many < few + 1000, "{few} {many}");
+
+    // The second PUT finds the field behind the deleted object, and removes it.
+    let emptied = intent("d", "k", put("{}"));
+    let checked = Intent {
+        condition: Some(Box::new(WriteCondition {
+            selector: Bytes::from(r#"{"z": {"$exists": false}}"#),
+            merged: Vec::new(),
+        })),
+        ..same.clone()
+    };
+    assert!(regions.write(0, 3, &[same, emptied, checked]).is_some());
+}
+
 fn reads_of(pair: &Pair, line: &str) -> usize {
     let ((engine, region), commands) = (replayed(&pair.0), batch(line, 0));
     Space::stored(&*engine, region.catalog())
