@@ -147,6 +147,11 @@ impl Store {
                 line.split_once(" => "),
             ) {
                 (("cut", region), _) => {
+                    // A region reports no partition from a peer whose first entry is still missing.
+                    self.everywhere(|status| {
+                        status["vector"].as_object().unwrap().len() >= REGIONS.len()
+                    })
+                    .await;
                     self.atoll(&format!("dev partition {region}"));
                     self.everywhere(|status| status["topology"]["state"] == "Partitioned")
                         .await;
