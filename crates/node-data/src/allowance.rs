@@ -1,5 +1,7 @@
 //! Finds the memory that a write needs in apply, by proposing it with growing [allowances](Allowance).
 
+use std::sync::Arc;
+
 use atoll_core::Allowance;
 use atoll_core::types::mixed::Batch;
 use atoll_node_host::memory::{MemoryBudget, MemoryError, Pool, Reservation, STANDARD_BYTES};
@@ -89,7 +91,7 @@ fn expected_above(first_bytes: usize, request: &Request) -> Option<usize> {
 /// Holds `memory` until `attempt` ends, even if the caller is cancelled: a proposed write is still applied. `None` if the node stops.
 pub(crate) async fn run_reserved<T: Send + 'static>(
     tasks: &Tasks,
-    memory: Reservation,
+    memory: Arc<Reservation>,
     attempt: impl Future<Output = T> + Send + 'static,
 ) -> Option<T> {
     let (sender, receiver) = tokio::sync::oneshot::channel::<T>();
@@ -119,7 +121,6 @@ fn with_sufficient_limit(error: MemoryError) -> MemoryError {
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
-    use std::sync::Arc;
 
     use atoll_core::types::mixed::{Call, Command, Protocol, Scope};
     use atoll_node_host::memory::Plan;
@@ -211,7 +212,7 @@ mod tests {
     async fn a_cancelled_write_holds_its_memory_until_it_is_applied() {
         let (budget, tasks) = (MemoryBudget::default(), Tasks::default());
         let (apply, applied) = tokio::sync::oneshot::channel::<()>();
-        let write = run_reserved(&tasks, budget.charge(Pool::Apply, MIB), applied);
+        let write = run_reserved(&tasks, Arc::new(budget.charge(Pool::Apply, MIB)), applied);
         assert!(write.now_or_never().is_none());
         tokio::task::yield_now().await;
         assert_eq!(budget.reserved_bytes(Pool::Apply), MIB);

@@ -1,5 +1,6 @@
 //! A write at the leader: waits for what its caller has seen, commits it, and waits for its write concern.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use atoll_api::http::WriteConcern;
@@ -13,6 +14,7 @@ use super::requeue::cancelled_prefix;
 use super::scripts::ScriptStep;
 use super::session::shown_regions;
 use super::{Data, DataError};
+use atoll_node_host::memory::Reservation;
 use atoll_node_raft::write_error::WriteError;
 
 /// What is written, and what its caller has seen and wants.
@@ -42,7 +44,7 @@ pub struct Writer {
     /// See `Actor::carried`.
     pub(crate) proof: bytes::Bytes,
     /// What the first node had applied, if the store was closed there. A home that lacks the user waits for that.
-    pub(crate) decided_with: Option<std::sync::Arc<VersionVector>>,
+    pub(crate) decided_with: Option<Arc<VersionVector>>,
 }
 
 impl Write {
@@ -221,13 +223,17 @@ impl Data {
             None
         };
         let written: Written = if let Some(memory) = memory {
-            let data: Data = self.clone();
-            let attempt =
-                Box::pin(async move { data.propose_request(&catalog, request, within).await });
+            let (data, memory) = (self.clone(), Arc::new(memory));
+            let shared = Some(Arc::clone(&memory));
+            let attempt = Box::pin(async move {
+                data.propose_request(&catalog, request, shared, within)
+                    .await
+            });
             let result = run_reserved(&self.node().host().tasks, memory, attempt).await;
             result.ok_or(DataError::Write(WriteError::Stopped))??
         } else {
-            self.propose_request(&catalog, request, within).await?
+            self.propose_request(&catalog, request, None, within)
+                .await?
         };
         drop(locked_keys);
         let seen_by = self.confirm(&written, concern, within).await?;
@@ -242,10 +248,16 @@ impl Data {
         &self,
         catalog: &Catalog,
         request: Request,
+        memory: Option<Arc<Reservation>>,
         within: Duration,
     ) -> Result<Written, DataError> {
         let written = if catalog.is_held(&request) {
-            Box::pin(self.node().consensus().write_by_majority(request, within)).await?
+            Box::pin(
+                self.node()
+                    .consensus()
+                    .write_by_majority(request, memory, within),
+            )
+            .await?
         } else if request.is_drop() {
             Box::pin(self.node().drop_collection(request)).await?
         } else if catalog.has_minimum_for(&request) {

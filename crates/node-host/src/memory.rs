@@ -11,18 +11,22 @@
 
 mod allowance;
 mod plan;
+mod reclaiming;
 #[cfg(test)]
 mod tests;
 
 use std::fmt;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio_util::sync::CancellationToken;
 
+pub use self::allowance::Committed;
 pub use self::plan::{Plan, Pool, STANDARD_BYTES};
+pub use self::reclaiming::Reclaimable;
 
 /// How long a client's request waits for memory before it gets a retryable error.
 pub const WAIT: Duration = Duration::from_secs(10);
@@ -44,6 +48,11 @@ struct Shared {
     plan: Plan,
     pools: [PoolState; Pool::ALL.len()],
     overflow: Lane,
+    /// The reservations of [`Pool::Apply`] that no longer wait for other work to end.
+    granted_bytes: AtomicUsize,
+    /// See [`Committed`].
+    committed_bytes: AtomicUsize,
+    connections: Mutex<CancellationToken>,
 }
 
 #[derive(Debug)]
@@ -68,6 +77,8 @@ pub struct Reservation {
     pool: Pool,
     bytes: usize,
     permit: Option<OwnedSemaphorePermit>,
+    /// Whether it counts towards `granted_bytes`.
+    is_granted: bool,
 }
 
 /// The state of one pool, for metrics.
@@ -117,6 +128,9 @@ impl MemoryBudget {
             plan,
             pools,
             overflow,
+            granted_bytes: AtomicUsize::new(0),
+            committed_bytes: AtomicUsize::new(0),
+            connections: Mutex::default(),
         }))
     }
 
@@ -130,7 +144,13 @@ impl MemoryBudget {
     }
 
     pub fn reserved_bytes(&self, pool: Pool) -> usize {
-        self.state(pool).reserved_bytes.load(Ordering::Relaxed)
+        let bytes: usize = self.state(pool).reserved_bytes.load(Ordering::Relaxed);
+        if pool == Pool::Apply {
+            // Writes are applied one at a time, so they use the same memory.
+            bytes.max(self.0.committed_bytes.load(Ordering::Relaxed))
+        } else {
+            bytes
+        }
     }
 
     /// How many requests were rejected for lack of memory in this pool.
@@ -154,6 +174,7 @@ impl MemoryBudget {
             pool,
             bytes: 0,
             permit: None,
+            is_granted: false,
         }
     }
 
@@ -321,7 +342,12 @@ impl Reservation {
         let before = std::mem::replace(&mut self.bytes, bytes);
         if before != bytes {
             let reserved = &self.budget.state(self.pool).reserved_bytes;
-            reserved.fetch_add(bytes.wrapping_sub(before), Ordering::Relaxed);
+            let change: usize = bytes.wrapping_sub(before);
+            reserved.fetch_add(change, Ordering::Relaxed);
+            if self.is_granted {
+                let granted = &self.budget.0.granted_bytes;
+                granted.fetch_add(change, Ordering::Relaxed);
+            }
         }
     }
 }

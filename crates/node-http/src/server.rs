@@ -30,6 +30,7 @@ use super::bounds::{
 use super::observe::INTERNAL;
 use super::{Http, Mounted, Upgrade, unread};
 use atoll_node_access::{Caller, Door, Guest, Pass};
+use atoll_node_host::memory::MemoryBudget;
 use atoll_node_host::surroundings::Listener;
 use atoll_node_host::tls::{self, NodeTls};
 use atoll_node_host::when_woken::when_woken;
@@ -69,6 +70,7 @@ pub async fn serve(http: Http, entrance: Entrance, shutdown: CancellationToken) 
         free: Arc::clone(&http.0.connections),
         spare: Arc::new(Semaphore::new(if is_for_nodes { SPARE_MAX } else { 0 })),
         bounds: http.bounds().clone(),
+        memory: http.data().memory().clone(),
         turned_away: Arc::new(Semaphore::new(TURNED_AWAY_MAX)),
         stopping: stopping.clone(),
         killed: CancellationToken::new(),
@@ -98,6 +100,7 @@ struct Server {
     router: Router,
     door: Door,
     bounds: Bounds,
+    memory: MemoryBudget,
     free: Arc<Semaphore>,
     spare: Arc<Semaphore>,
     turned_away: Arc<Semaphore>,
@@ -163,6 +166,7 @@ impl Server {
             builder: self.builder.clone(),
             router: self.router.clone(),
             bounds: self.bounds.clone(),
+            memory: self.memory.clone(),
             stopping: self.stopping.child_token(),
             killed: self.killed.child_token(),
             renewed: self.door.tls().map(NodeTls::changes),
@@ -197,6 +201,7 @@ struct Serving {
     builder: Builder<TokioExecutor>,
     router: Router,
     bounds: Bounds,
+    memory: MemoryBudget,
     stopping: CancellationToken,
     killed: CancellationToken,
     renewed: Option<watch::Receiver<Arc<Material>>>,
@@ -222,7 +227,7 @@ impl Serving {
         } = guest;
         let activity = Arc::new(Activity::new());
         let watched = Watched {
-            stream,
+            stream: self.memory.reclaimable(stream),
             activity: Arc::clone(&activity),
         };
         let service = Requests {

@@ -109,7 +109,7 @@ impl StateMachine {
 
     /// Committed commands cannot be rejected, so they wait for memory and disk space.
     async fn apply_with_room(&mut self, group: Vec<EntryResponder<TypeConfig>>) -> io::Result<()> {
-        let _memory = match self.memory.unreserved_bytes(allowance_bytes(&group)) {
+        let _memory = match self.memory.enlarged_bytes(allowance_bytes(&group)) {
             Some(bytes) => {
                 let command_bytes: usize =
                     group.iter().map(|(entry, _)| log_store::size(entry)).sum();

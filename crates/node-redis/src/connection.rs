@@ -54,7 +54,10 @@ impl Connection {
         let mut connection = Connection {
             share: Share::new(redis.data.memory()),
             client: Client::new(Arc::clone(&redis), id, &guest),
-            socket: Socket::new(guest.stream, Arc::clone(&redis.statistics.traffic)),
+            socket: Socket::new(
+                redis.data.memory().reclaimable(guest.stream),
+                Arc::clone(&redis.statistics.traffic),
+            ),
             transaction: Transaction::default(),
             subscriptions: None,
             lagging_since: None,

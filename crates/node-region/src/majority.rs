@@ -27,6 +27,7 @@ use crate::raft_node::RaftNode;
 use crate::rollback::RollbackCheck;
 use atoll_node_host::chores;
 use atoll_node_host::host::Host;
+use atoll_node_host::memory::Reservation;
 use atoll_node_raft::Proposal;
 use atoll_node_raft::write_error::WriteError;
 
@@ -197,14 +198,17 @@ impl Driver {
     /// Proposes the writes that wait; without any, only if the scope is due to change.
     async fn propose(&mut self, inner: &Consensus, is_due: bool) -> Result<Next, WriteError> {
         let (mut requests, mut answers) = (Vec::new(), Vec::new());
+        // Held until the proposal is applied, even if its clients time out.
+        let mut reservations: Vec<Arc<Reservation>> = Vec::new();
         let queued: Vec<_> = inner.queue.take().collect();
         // Only now is the state known that the round will be drafted on.
-        for (request, answer) in queued {
+        for (request, answer, memory) in queued {
             if let Err(error) = inner.clock_guard.check(&request).await {
                 let _ = answer.send(Err(error));
             } else {
                 requests.push(request);
                 answers.push(answer);
+                reservations.extend(memory);
             }
         }
         if requests.is_empty() && !is_due {
@@ -296,6 +300,7 @@ impl Consensus {
     pub async fn write_by_majority(
         &self,
         request: Request,
+        memory: Option<Arc<Reservation>>,
         within: Duration,
     ) -> Result<Written, WriteError> {
         if !self.host.clock.estimate().is_confirmed {
@@ -311,7 +316,7 @@ impl Consensus {
             return Err(not_now());
         }
         let most = self.host.config.limits.pending_writes;
-        self.queue.write(request, most, within).await
+        self.queue.write(request, memory, most, within).await
     }
 
     /// Refuses while this region hears too few others.

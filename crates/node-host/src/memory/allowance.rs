@@ -2,6 +2,7 @@
 //!
 //! Apply runs one write at a time, so all writes share the first allowance, and those that need more take turns.
 
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -11,10 +12,20 @@ use super::{
 };
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// A client that holds memory can itself be waiting for apply, so a committed write must not wait forever.
+/// How long clients can delay a committed write. They may be slow, or waiting for apply themselves.
 const COMMITTED_WAIT: Duration = Duration::from_secs(30);
 /// A write has already reserved up to this multiple of its logged size. Very short Redis arguments come closest.
 const RESERVED_PER_BYTE: usize = 128;
+
+/// The memory of the write that is being applied, whatever becomes of its proposer's reservation. A node has at most one.
+#[must_use]
+pub struct Committed(MemoryBudget);
+
+impl Drop for Committed {
+    fn drop(&mut self) {
+        self.0.0.committed_bytes.store(0, Relaxed);
+    }
+}
 
 impl MemoryBudget {
     /// What any write may hold without a reservation: the part of apply's pool that decoded slots leave. `None` without a limit.
@@ -44,6 +55,8 @@ impl MemoryBudget {
             let spare = self.spare_bytes(request_bytes);
             if spare >= self.awaited_bytes(bytes) {
                 reservation.record(spare.clamp(bytes, wanted));
+                self.0.granted_bytes.fetch_add(reservation.bytes, Relaxed);
+                reservation.is_granted = true;
                 return Ok(reservation);
             }
             if Instant::now() >= deadline {
@@ -53,25 +66,43 @@ impl MemoryBudget {
         }
     }
 
-    /// The part of a committed write's allowance that is not reserved on this node, as on a follower.
-    pub fn unreserved_bytes(&self, allowance_bytes: usize) -> Option<usize> {
-        let reserved = self.first_allowance_bytes()? + self.reserved_bytes(Pool::Apply);
+    /// The part of a committed write's allowance that exceeds this node's first allowance.
+    pub fn enlarged_bytes(&self, allowance_bytes: usize) -> Option<usize> {
         // Allowances are rounded up.
         allowance_bytes
-            .checked_sub(reserved)
+            .checked_sub(self.first_allowance_bytes()?)
             .filter(|bytes| *bytes > SMALL_BYTES)
     }
 
-    /// Reserves memory for a committed write. Keeps new large requests out, and waits for those that have begun.
-    pub async fn reserve_committed(&self, bytes: usize, command_bytes: usize) -> Reservation {
+    /// Reserves memory for a committed write. Keeps new large requests out, waits for those that have begun, and then ends them.
+    pub async fn reserve_committed(&self, bytes: usize, command_bytes: usize) -> Committed {
         // A turn in the pool could belong to a later write, which waits for this one.
-        let reservation = self.charge(Pool::Apply, bytes);
-        let needed = self.awaited_bytes(bytes);
-        let deadline = Instant::now() + COMMITTED_WAIT;
-        while self.spare_bytes(command_bytes) < needed && Instant::now() < deadline {
+        self.0.committed_bytes.store(bytes, Relaxed);
+        let committed = Committed(self.clone());
+        if !self.await_spare(bytes, command_bytes, COMMITTED_WAIT).await {
+            tracing::warn!(
+                bytes,
+                "closing connections to free memory for a committed write"
+            );
+            self.disconnect_clients();
+            // What remains then is the node's own work, which can be waiting for apply.
+            self.await_spare(bytes, command_bytes, WAIT).await;
+        }
+        committed
+    }
+
+    /// Whether the memory is free within `timeout`, or this node has already granted as much.
+    async fn await_spare(&self, bytes: usize, command_bytes: usize, timeout: Duration) -> bool {
+        let deadline: Instant = Instant::now() + timeout;
+        while self.0.granted_bytes.load(Relaxed) + SMALL_BYTES < bytes
+            && self.spare_bytes(command_bytes) < self.awaited_bytes(bytes)
+        {
+            if Instant::now() >= deadline {
+                return false;
+            }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
-        reservation
+        true
     }
 
     /// How much of a reservation must be spare. Small requests never drain, and have the last eighth of the limit.

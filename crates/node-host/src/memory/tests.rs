@@ -1,6 +1,7 @@
 //! Tests of the budget's progress guarantees and of its division.
 
 use futures_util::FutureExt as _;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, duplex};
 
 use super::*;
 
@@ -179,20 +180,62 @@ async fn a_lone_write_gets_its_allowance_unless_the_node_is_too_small() {
 #[tokio::test(start_paused = true)]
 async fn a_follower_reserves_a_larger_allowance_once_its_reads_have_ended() {
     let budget = limited(512);
-    assert_eq!(budget.unreserved_bytes(49 * MIB), None);
-    assert_eq!(budget.unreserved_bytes(248 * MIB), Some(200 * MIB));
+    assert_eq!(budget.enlarged_bytes(49 * MIB), None);
+    assert_eq!(budget.enlarged_bytes(248 * MIB), Some(200 * MIB));
     let read = budget.admit_now(Pool::Reads, 300 * MIB).unwrap();
     let mut reserving = Box::pin(budget.reserve_committed(200 * MIB, 10));
     assert!(tokio::time::timeout(WAIT, &mut reserving).await.is_err());
     drop(read);
     assert!(budget.admit_now(Pool::Reads, 300 * MIB).is_err());
     let reserved = tokio::time::timeout(WAIT, reserving).await.unwrap();
-    assert_eq!(budget.unreserved_bytes(248 * MIB), None);
+    assert_eq!(budget.reserved_bytes(Pool::Apply), 200 * MIB);
     drop(reserved);
+    assert_eq!(budget.reserved_bytes(Pool::Apply), 0);
 
-    let _stuck = budget.admit_now(Pool::Reads, 300 * MIB).unwrap();
-    assert_eq!(
-        budget.reserve_committed(200 * MIB, 10).await.bytes(),
-        200 * MIB
-    );
+    let _waits_for_apply = budget.charge(Pool::Replication, 300 * MIB);
+    let reserving = budget.reserve_committed(200 * MIB, 10);
+    assert!(tokio::time::timeout(5 * WAIT, reserving).await.is_ok());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_committed_write_takes_the_memory_of_a_client_that_does_not_read() {
+    let budget = limited(512);
+    let (_client, server) = duplex(1);
+    let mut server = budget.reclaimable(server);
+    let response = budget.admit_now(Pool::Clients, 300 * MIB).unwrap();
+    let sending = tokio::spawn(async move {
+        let _response = response;
+        server.write_all(b"response").await
+    });
+    drop(budget.reserve_committed(30 * MIB, 10).await);
+    tokio::time::sleep(WAIT).await;
+    assert!(!sending.is_finished());
+
+    let _committed = budget.reserve_committed(200 * MIB, 10).await;
+    assert_eq!(budget.reserved_bytes(Pool::Clients), 0);
+    assert!(sending.await.unwrap().is_err());
+
+    let (_next_client, server) = duplex(1);
+    let mut server = budget.reclaimable(server);
+    assert!(server.read_u8().now_or_never().is_none());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_keeps_the_memory_of_a_write_whose_proposer_gives_up() {
+    let budget = limited(512);
+    let granted = budget.admit_to_apply(100 * MIB, 10).await.unwrap();
+    let later = budget.charge(Pool::Replication, 200 * MIB);
+    let committed = budget.reserve_committed(228 * MIB, 10).now_or_never();
+    assert!(committed.is_some());
+    assert_eq!(budget.reserved_bytes(Pool::Apply), 228 * MIB);
+    drop((granted, later));
+    assert!(budget.admit_now(Pool::Reads, 300 * MIB).is_err());
+    drop(committed);
+
+    // The turn of a write that is still waiting has freed nothing.
+    let _read = budget.admit_now(Pool::Reads, 300 * MIB).unwrap();
+    let mut waiting = Box::pin(budget.admit_to_apply(100 * MIB, 10));
+    assert!(waiting.as_mut().now_or_never().is_none());
+    let committed = budget.reserve_committed(228 * MIB, 10).now_or_never();
+    assert!(committed.is_none());
 }

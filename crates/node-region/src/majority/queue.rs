@@ -1,7 +1,7 @@
 //! The writes that wait for the next round.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::{Notify, oneshot};
@@ -9,6 +9,7 @@ use tokio::sync::{Notify, oneshot};
 use atoll_core::intent::Intent;
 use atoll_store::{Request, Written};
 
+use atoll_node_host::memory::Reservation;
 use atoll_node_raft::write_error::WriteError;
 
 /// Requests in a round, and their bytes; the last one may go beyond.
@@ -16,6 +17,8 @@ const REQUESTS_MAX: usize = 1024;
 const BYTES_MAX: usize = 512 << 10;
 
 pub(super) type Answer = oneshot::Sender<Result<Written, WriteError>>;
+/// A write, with the memory of its enlarged allowance.
+pub(super) type Queued = (Request, Answer, Option<Arc<Reservation>>);
 
 #[derive(Default)]
 pub(super) struct Queue {
@@ -26,7 +29,7 @@ pub(super) struct Queue {
 #[derive(Default)]
 struct Waiting {
     /// By their numbers, so that one whose time is over can leave.
-    writes: BTreeMap<u64, (Request, Answer)>,
+    writes: BTreeMap<u64, Queued>,
     last: u64,
 }
 
@@ -35,6 +38,7 @@ impl Queue {
     pub(super) async fn write(
         &self,
         request: Request,
+        memory: Option<Arc<Reservation>>,
         most: usize,
         within: Duration,
     ) -> Result<Written, WriteError> {
@@ -42,12 +46,14 @@ impl Queue {
         let number = {
             let mut waiting = self.waiting();
             if waiting.writes.len() >= most {
-                waiting.writes.retain(|_, (_, answer)| !answer.is_closed());
+                waiting
+                    .writes
+                    .retain(|_, (_, answer, _)| !answer.is_closed());
                 return Err(WriteError::Overloaded);
             }
             waiting.last += 1;
             let number = waiting.last;
-            waiting.writes.insert(number, (request, answer));
+            waiting.writes.insert(number, (request, answer, memory));
             number
         };
         self.added.notify_one();
@@ -65,27 +71,52 @@ impl Queue {
     }
 
     /// Those of one round, but for those that nobody waits for any more.
-    pub(super) fn take(&self) -> impl Iterator<Item = (Request, Answer)> + use<> {
+    pub(super) fn take(&self) -> impl Iterator<Item = Queued> + use<> {
         let (mut waiting, mut taken, mut bytes) = (self.waiting(), Vec::new(), 0);
         while taken.len() < REQUESTS_MAX
             && bytes < BYTES_MAX
-            && let Some((_, (request, answer))) = waiting.writes.pop_first()
+            && let Some((_, (request, answer, memory))) = waiting.writes.pop_first()
         {
             if !answer.is_closed() {
                 bytes += request.intents.iter().map(Intent::size).sum::<usize>();
-                taken.push((request, answer));
+                taken.push((request, answer, memory));
             }
         }
         taken.into_iter()
     }
 
     pub(super) fn refuse_all(&self, error: &WriteError) {
-        for (_, answer) in std::mem::take(&mut self.waiting().writes).into_values() {
+        for (_, answer, _) in std::mem::take(&mut self.waiting().writes).into_values() {
             let _ = answer.send(Err(error.clone()));
         }
     }
 
     fn waiting(&self) -> MutexGuard<'_, Waiting> {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use atoll_node_host::memory::{MemoryBudget, Pool};
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_write_that_times_out_keeps_its_memory_only_in_a_round() {
+        let (budget, queue) = (MemoryBudget::default(), Queue::default());
+        let write = || {
+            let memory = Some(Arc::new(budget.charge(Pool::Apply, 100)));
+            queue.write(Request::new(Vec::new()), memory, 1, Duration::from_secs(1))
+        };
+        let (result, round) = tokio::join!(write(), async {
+            queue.added().await;
+            queue.take().collect::<Vec<Queued>>()
+        });
+        assert!(matches!(result, Err(WriteError::Undecided)));
+        assert_eq!(budget.reserved_bytes(Pool::Apply), 100);
+        drop(round);
+        assert!(write().await.is_err());
+        assert_eq!(budget.reserved_bytes(Pool::Apply), 0);
     }
 }

@@ -17,6 +17,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
+use crate::support::until;
+
 const LONG: Duration = Duration::from_secs(600);
 const SHORT: Duration = Duration::from_millis(200);
 const PUT: &str = "PUT /v1/collections/pages/keys/a HTTP/1.1\r\nhost: a\r\n";
@@ -36,7 +38,8 @@ impl Store {
         let data = tempfile::tempdir().unwrap();
         let text = format!(
             "store: {{name: shop, id: 00000000000000aa}}\nregion: eu\nlisten: 127.0.0.1:0\ndata: {}\n\
-             collections: [{{name: pages, type: Register}}]\n",
+             collections: [{{name: pages, type: Register}}, {{name: cache, type: Mixed}}]\n\
+             redis: {{listen: '127.0.0.1:0', databases: [cache]}}\n",
             data.path().display()
         );
         let config = NodeConfig::from_yaml("node.yaml", &text).unwrap();
@@ -272,6 +275,28 @@ async fn a_stalled_upload_does_not_reserve_its_announced_length() {
     let budget = store.running.node().host().memory.clone();
     assert_eq!(budget.reserved_bytes(Pool::Clients), 1 << 20);
     drop(stalled);
+    store.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn disconnecting_clients_frees_the_memory_of_their_uploads() {
+    let store = Store::start(|_| ()).await;
+    let budget = store.running.node().host().memory.clone();
+    let held = || -> usize { budget.reserved_bytes(Pool::Clients) };
+    let head = format!("{PUT}content-length: 900000\r\nexpect: 100-continue\r\n\r\n");
+    let mut upload = store.send(&head).await;
+    until_body_is_wanted(&mut upload).await;
+    let address = store.running.redis_address().unwrap();
+    let mut redis = TcpStream::connect(address).await.unwrap();
+    let unfinished = format!("*2\r\n$4\r\nECHO\r\n$900000\r\n{}", "x".repeat(500_000));
+    redis.write_all(unfinished.as_bytes()).await.unwrap();
+    until("both uploads hold memory", async || held() > 900_000).await;
+
+    budget.disconnect_clients();
+    until("the memory is free", async || held() == 0).await;
+    assert_eq!(rest(upload).await, "");
+    let put = format!("{PUT}content-length: 1\r\n{CLOSE}1");
+    assert!(store.ask(&put).await.starts_with("HTTP/1.1 200 "));
     store.stop().await;
 }
 
