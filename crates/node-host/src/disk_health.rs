@@ -41,6 +41,7 @@ struct Shared {
     calls: Calls,
     spare: Spare,
     is_slow: AtomicBool,
+    lacks_space: AtomicBool,
     /// How many ticks have found the disk slow. It wraps around.
     slow_ticks: AtomicU32,
     stall: watch::Sender<Option<Duration>>,
@@ -71,6 +72,15 @@ struct Outstanding<'a> {
     is_complete: bool,
 }
 
+/// Clears the flag when dropped.
+struct Raised<'a>(&'a AtomicBool);
+
+impl Drop for Raised<'_> {
+    fn drop(&mut self) {
+        self.0.store(false, Ordering::Relaxed);
+    }
+}
+
 impl DiskHealth {
     pub fn new(work: Work) -> Self {
         DiskHealth(Arc::new(Shared {
@@ -79,6 +89,7 @@ impl DiskHealth {
             calls: Calls::new(),
             spare: Spare::default(),
             is_slow: AtomicBool::new(false),
+            lacks_space: AtomicBool::new(false),
             slow_ticks: AtomicU32::new(0),
             stall: watch::Sender::new(None),
         }))
@@ -132,9 +143,15 @@ impl DiskHealth {
         })
     }
 
-    /// Counts as a blocked call until the result is dropped, so a long wait for the disk becomes a stall.
-    pub fn blocked(&self) -> impl Send + '_ {
-        self.0.calls.begin()
+    /// Counts as a blocked call until the result is dropped, so apply's wait for disk space becomes a stall.
+    pub fn awaiting_space(&self) -> impl Send + '_ {
+        self.0.lacks_space.store(true, Ordering::Relaxed);
+        (Raised(&self.0.lacks_space), self.0.calls.begin())
+    }
+
+    /// Whether a committed write is waiting for disk space.
+    pub fn lacks_space(&self) -> bool {
+        self.0.lacks_space.load(Ordering::Relaxed)
     }
 
     /// Whether so many threads wait for the disk that further reads must be rejected, or the runtime would run out of threads.

@@ -14,6 +14,7 @@ use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use openraft::type_config::alias::{LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf};
 use openraft::{EntryPayload, Snapshot, StoredMembership};
 
+use atoll_api::diagnosis::AWAITING_DISK_SPACE;
 use atoll_client::otlp::UnixNanos;
 use atoll_store::engine::{Engine, EngineError};
 use atoll_store::records::BadRecord;
@@ -127,7 +128,7 @@ impl StateMachine {
     /// Meanwhile the disk counts as stalled, so the node takes on nothing new, and another node can lead.
     async fn apply_postponed(&mut self) -> io::Result<()> {
         let (disk, published) = (self.log.disk.clone(), Arc::clone(&self.published));
-        let (_blocked, mut pause) = (disk.blocked(), Duration::from_secs(1));
+        let (_blocked, mut pause) = (disk.awaiting_space(), Duration::from_secs(1));
         while !self.postponed.is_empty() {
             if tokio::time::timeout(pause, published.stopped.wait())
                 .await
@@ -194,7 +195,7 @@ impl StateMachine {
             reserve_bytes: 1.., ..
         })) = &applied
         {
-            tracing::error!("a committed write is waiting for disk space; enlarge the volume");
+            tracing::error!("{AWAITING_DISK_SPACE}");
             if let Some(membership) = earlier_membership {
                 self.place = Place::new(self.place.applied, membership);
             }

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use atoll_api::diagnosis::Kind;
+use atoll_api::diagnosis::{AWAITING_DISK_SPACE, Kind};
 use atoll_api::http::{DiskStatus, Reason, Recent, WritesStopped};
 
 use crate::admission::Admission;
@@ -172,10 +172,14 @@ impl Wellbeing {
         if let Some(stalled) = self.raft.group.disk_stalled() {
             return Some(WritesStopped {
                 reason: Kind::DiskStalled.to_string(),
-                detail: format!(
-                    "a sync, read or write did not complete within {} s",
-                    STALLED_AFTER.as_secs()
-                ),
+                detail: if self.raft.group.disk().lacks_space() {
+                    AWAITING_DISK_SPACE.into()
+                } else {
+                    format!(
+                        "a sync, read or write did not complete within {} s",
+                        STALLED_AFTER.as_secs()
+                    )
+                },
                 seconds: Some(stalled.as_secs_f64()),
             });
         }

@@ -28,6 +28,7 @@ use crate::http::{Finding, Overview, StatusWithChores};
 pub use self::consensus::stalled_consensus;
 pub use self::crash_loops::CRASH_LOOP;
 pub use self::kind::Kind;
+pub use self::nodes::AWAITING_DISK_SPACE;
 pub use self::regions::has_lost_its_majority;
 pub use self::slow_disks::slow_disk;
 pub use self::slow_links::slow_links;

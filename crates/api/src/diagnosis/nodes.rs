@@ -5,6 +5,10 @@ use crate::http::{PendingPod, RecoveryPhase, RegionOverview, Status};
 use super::world::World;
 use super::{Found, Kind, PATIENCE_SECONDS, Subject, named};
 
+/// The `detail` of a stall for lack of space. Other versions recognize the cause by this text, so it must not change.
+pub const AWAITING_DISK_SPACE: &str =
+    "a committed write is waiting for disk space; enlarge the volume";
+
 /// As the alerts have them.
 const FREE_SHARE_MIN: f64 = 0.15;
 const DAY_SECONDS: f64 = 86_400.0;
@@ -169,11 +173,22 @@ fn stalled_disk(status: &Status) -> Option<Found> {
         .as_ref()
         .filter(|stopped| stopped.reason == Kind::DiskStalled.as_str())?;
     let Status { node, region, .. } = status;
-    let summary = format!("the disk of node {node} in region {region} is stalled");
+    let (state, remedy) = if stopped.detail == AWAITING_DISK_SPACE {
+        (
+            "has no space for a committed write",
+            "enlarge the volume (`template.storage.size` on Kubernetes); deleting keys does not help, and the node needs no restart",
+        )
+    } else {
+        (
+            "is stalled",
+            "check the volume and the machine's kernel log; the node recovers automatically when the disk does",
+        )
+    };
+    let summary = format!("the disk of node {node} in region {region} {state}");
     let found = Found::new(Kind::DiskStalled, of(status), summary)
         .lasting(stopped.seconds)
         .seen([stopped.detail.clone()]);
-    Some(found.remedy("check the volume and the machine's kernel log; the node recovers automatically when the disk does"))
+    Some(found.remedy(remedy))
 }
 
 fn certificate(status: &Status) -> Option<Found> {

@@ -477,6 +477,16 @@ fn a_disk_that_others_have_filled_is_named_once_little_is_left() {
 }
 
 #[test]
+fn a_stall_for_lack_of_space_names_its_cause_and_remedy() {
+    let why = json!({"reason": "DiskStalled", "detail": AWAITING_DISK_SPACE});
+    let mut full = store();
+    status_of(&mut full, "eu").writes_stopped = serde_json::from_value(why).unwrap();
+    let findings = check(&full, &["DiskStalled eu-0"]);
+    assert!(findings[0].summary.contains("has no space"));
+    assert!(findings[0].remedies[0].starts_with("enlarge the volume"));
+}
+
+#[test]
 fn a_stalled_disk_is_reported_for_leaders_and_followers() {
     let why = json!({"reason": "DiskStalled", "detail": "…", "seconds": 6.0});
     let mut leader = store();

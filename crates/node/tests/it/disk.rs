@@ -7,6 +7,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
+use atoll_api::diagnosis::AWAITING_DISK_SPACE;
 use atoll_core::intent::Action;
 use atoll_core::{Level, Value};
 use atoll_node::{Node, NodeConfig, Running, Surroundings, WriteError};
@@ -216,6 +217,8 @@ async fn a_committed_write_waits_for_room_to_spill() {
     assert!(eu.node().write(batch("carts", &fill)).await.is_err());
     assert!(eu.node().raft().group.disk_stalled().is_some());
     assert!(!eu.node().readiness().ready);
+    let stopped = eu.node().readiness().writes_stopped.unwrap();
+    assert_eq!(stopped.detail, AWAITING_DISK_SPACE);
     assert_eq!(slots(), 0);
 
     disk.set_stages_fit(true);
@@ -224,5 +227,6 @@ async fn a_committed_write_waits_for_room_to_spill() {
     })
     .await;
     assert!(slots() >= 100_000);
+    assert!(!eu.node().raft().group.disk().lacks_space());
     eu.stop().await;
 }
