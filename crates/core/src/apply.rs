@@ -83,7 +83,7 @@ pub fn discount<S: WriteState>(state: &mut S, entry: &Entry) -> Result<(), S::Er
                 delta: *delta,
                 fraction: *fraction,
             });
-            state.put_slot(&at, slot);
+            state.put_counter(&at, slot)?;
             state.release_memory()?;
         }
     }
@@ -163,7 +163,7 @@ impl EntryWrite<'_> {
             SlotWrite::Reset { floors, .. } => {
                 let mut slot = state.slot(&at)?;
                 self.reset(&mut slot, floors);
-                state.put_slot(&at, slot);
+                state.put_counter(&at, slot)?;
             }
             SlotWrite::Sweep { tombstones, .. } => self.sweep(state, &at, tombstones)?,
             SlotWrite::Collect { sums, .. } => {
@@ -174,7 +174,7 @@ impl EntryWrite<'_> {
             SlotWrite::Retract { retraction, .. } => {
                 let mut slot = state.slot(&at)?;
                 retraction.apply(&mut slot);
-                state.put_slot(&at, slot);
+                state.put_counter(&at, slot)?;
             }
         }
         state.release_memory()?;
@@ -423,8 +423,7 @@ impl EntryWrite<'_> {
                 fraction,
             });
         }
-        state.put_slot(at, slot);
-        Ok(())
+        state.put_counter(at, slot)
     }
 
     fn reset(&self, slot: &mut Slot, floors: &[Floor]) {

@@ -8,7 +8,7 @@
 mod discounts;
 pub mod gc;
 
-pub use self::discounts::Discounts;
+pub use self::discounts::{DiscountTotal, Discounts};
 use crate::ids::ReplicaId;
 
 /// An amount that is counted beside the integers, in units of 10^-24. Integer arithmetic makes a sum independent of
@@ -144,7 +144,7 @@ impl Counter {
     #[must_use]
     pub fn value(&self) -> i128 {
         let sums = self.contributions.iter().map(|c| c.total - c.floor_total);
-        let repeated = self.discounts.iter().map(|d| i128::from(d.delta));
+        let repeated = self.discounted().map(|d| d.delta);
         sums.sum::<i128>() - repeated.sum::<i128>()
     }
 
@@ -154,9 +154,33 @@ impl Counter {
         let sum = self.contributions.iter().fold(Fraction::ZERO, |sum, c| {
             sum.plus(c.fraction).minus(c.floor_fraction)
         });
+        self.discounted().fold(sum, |sum, d| sum.minus(d.fraction))
+    }
+
+    /// All amounts that do not count. An origin can have several.
+    pub(crate) fn discounted(&self) -> impl Iterator<Item = DiscountTotal> {
         self.discounts
             .iter()
-            .fold(sum, |sum, d| sum.minus(d.fraction))
+            .map(DiscountTotal::of)
+            .chain(self.external_totals())
+    }
+
+    /// Readers reset or remove whole sums in their copy of a slot, and the totals of those sums no longer apply.
+    pub(crate) fn external_totals(&self) -> impl Iterator<Item = DiscountTotal> {
+        self.discounts
+            .external
+            .iter()
+            .copied()
+            .filter(move |total| {
+                self.sum_of(total.replica)
+                    .is_some_and(|sum| sum.position > sum.floor)
+            })
+    }
+
+    /// The contributions of one origin.
+    #[must_use]
+    pub fn sum_of(&self, origin: ReplicaId) -> Option<&Contribution> {
+        self.contributions.iter().find(|sum| sum.replica == origin)
     }
 
     /// Completes the contribution that [`Counter::add`] has just added.

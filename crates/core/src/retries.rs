@@ -14,7 +14,7 @@ mod versions;
 
 use std::sync::Arc;
 
-pub use self::additions::{Addition, additions, additions_in, uncounted};
+pub use self::additions::{Addition, Backlog, additions, additions_in, uncounted};
 pub use self::restores::Generation;
 pub(crate) use self::versions::is_mark;
 use crate::counter::Discount;
@@ -83,6 +83,9 @@ pub trait TwinState: ReadState {
         read: impl FnOnce(&IndexedEntry) -> T,
     ) -> Result<Option<T>, Self::Error>;
 
+    /// The discounts of one entry that a counter keeps in separate records, in order.
+    fn external_discounts(&self, at: &SlotName, dot: Dot) -> Result<Vec<Discount>, Self::Error>;
+
     /// Whether a drop may have discarded what a twin wrote to the collection. Does not need the log.
     fn may_be_dropped(&self, collection: &CollectionName, twin: &Twin) -> bool;
 
@@ -94,7 +97,7 @@ pub trait TwinState: ReadState {
 }
 
 /// The operations that retract the surviving twins in these slots, which are sorted. `only` limits the check of
-/// counters to the additions of one entry, which suffices after an entry without a reset.
+/// counters to the additions of one entry, which suffices after an entry without a reset. The additions that do not fit go to `backlog`.
 ///
 /// # Errors
 /// When the state cannot be read.
@@ -102,6 +105,7 @@ pub fn retractions<S: TwinState>(
     state: &S,
     slots: impl IntoIterator<Item = SlotName>,
     only: Option<Dot>,
+    backlog: &mut Backlog,
 ) -> Result<Vec<Operation>, S::Error> {
     let mut operations: Vec<Operation> = Vec::new();
     let mut room_bytes = merges::ENTRY_BYTES_MAX;
@@ -114,15 +118,25 @@ pub fn retractions<S: TwinState>(
             continue;
         }
         let mut writes = versions::retractions(state, at, &slot, &voided)?;
-        writes.extend(additions::retractions(state, at, &slot.counter, only)?);
+        writes.extend(additions::retractions(
+            state,
+            at,
+            &slot.counter,
+            only,
+            backlog,
+        )?);
         writes.extend(merges::retractions(state, at, &slot, &mut room_bytes)?);
-        match operations.last_mut() {
-            Some(last) if is_on(last, at) => last.writes.extend(writes),
-            _ if writes.is_empty() => {}
-            _ => operations.push(at.operation(writes)),
-        }
+        append(&mut operations, at, writes);
     }
     Ok(operations)
+}
+
+fn append(operations: &mut Vec<Operation>, at: &SlotName, writes: Vec<SlotWrite>) {
+    match operations.last_mut() {
+        Some(last) if is_on(last, at) => last.writes.extend(writes),
+        _ if writes.is_empty() => {}
+        _ => operations.push(at.operation(writes)),
+    }
 }
 
 impl Retraction {
@@ -144,7 +158,7 @@ impl Retraction {
                     Arc::make_mut(changes).copies.merge(copies);
                 }
             }
-            Retraction::Addition(discount) => slot.counter.discount_if_present(discount),
+            Retraction::Addition(discount) => slot.discount_if_present(discount),
             Retraction::LevelOneObject(dot) => {
                 if let Some(version) = slot.siblings.iter_mut().find(|one| one.dot == dot) {
                     version.provenance.retracted = Some(Retracted::Removed);

@@ -65,8 +65,8 @@ impl Rights {
                 for sum in &counter.contributions {
                     rights.add(account(sum.replica), sum.total - sum.floor_total);
                 }
-                for repeat in counter.discounts.iter() {
-                    rights.add(account(repeat.replica), -i128::from(repeat.delta));
+                for repeat in counter.discounted() {
+                    rights.add(account(repeat.replica), -repeat.delta);
                 }
             } else if let [_, from, to] = &path.segments()[..] {
                 rights.add(&String::from_utf8_lossy(from), -counter.value());

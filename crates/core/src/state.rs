@@ -287,6 +287,16 @@ pub trait WriteState: ReadState {
     /// Stores a slot; an empty one is removed.
     fn put_slot(&mut self, at: &SlotName, slot: Slot);
 
+    /// Stores a slot whose counter may have new floors or discounts. The store may keep the discounts in separate records, and may
+    /// [release memory](WriteState::release_memory).
+    ///
+    /// # Errors
+    /// When the storage fails.
+    fn put_counter(&mut self, at: &SlotName, slot: Slot) -> Result<(), Self::Error> {
+        self.put_slot(at, slot);
+        Ok(())
+    }
+
     /// Stores a superseded version, possibly in `slot`, which the caller must then store. A new version must be stored before
     /// [`Slot::note_history`].
     ///

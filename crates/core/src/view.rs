@@ -183,6 +183,12 @@ pub fn extend_fingerprint(earlier: u128, slots: &[(Path, Slot)]) -> u128 {
             feed(&d.position.seq.to_be_bytes());
             feed(&d.position.index.to_be_bytes());
         }
+        for total in slot.counter.external_totals() {
+            feed(&total.replica.0.to_be_bytes());
+            feed(&total.count.to_be_bytes());
+            feed(&total.delta.to_be_bytes());
+            feed(&total.fraction.0.to_be_bytes());
+        }
     }
     hash.value()
 }

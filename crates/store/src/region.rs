@@ -206,7 +206,8 @@ impl Region {
         self.limits.decoded_bytes = slots.saturating_mul(2 * ITEM_BYTES);
     }
 
-    /// For tests: sets the number of elements from which a key counts as large. All nodes of a region need the same number.
+    /// For tests: sets the number of elements from which a key counts as large. A slot holds a quarter as many discounts.
+    /// All nodes of a region need the same number.
     pub fn set_bulk_deletes_min(&mut self, elements: usize) {
         self.bulk_deletes_min = elements.max(1);
     }
@@ -448,6 +449,7 @@ impl<'a> Work<'a> {
         if work.catalog.level >= Level::SEVENTH {
             work.tx.add_checksums();
         }
+        work.tx.moves_discounts = work.catalog.level >= Level::RETRIES;
         if work.catalog.level >= Level::INLINE_HISTORY {
             work.tx.inline_history_max = region.inline_history_max;
         }

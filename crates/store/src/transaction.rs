@@ -10,6 +10,7 @@ mod bulk;
 mod bulk_drop;
 mod bulk_remove;
 mod deferred;
+mod discounts;
 mod due;
 mod entries;
 mod excerpts;
@@ -99,6 +100,8 @@ pub(crate) struct Transaction<'a> {
     pub(crate) may_have_deferred: bool,
     /// The bytes of history that a slot may hold. 0 before level 10.
     pub(crate) inline_history_max: usize,
+    /// Whether long lists of discounts move into separate records. From level 10.
+    pub(crate) moves_discounts: bool,
     /// The work of the current command. A rollback does not undo it.
     pub(crate) spent: Cell<usize>,
     /// Set once the entry at hand has spilled.
@@ -159,6 +162,7 @@ impl<'a> Transaction<'a> {
             deferred_deletes_min: usize::MAX,
             may_have_deferred: true,
             inline_history_max: 0,
+            moves_discounts: false,
             spent: Cell::new(0),
             before_entry: None,
             now_ms,
@@ -618,6 +622,15 @@ impl WriteState for Transaction<'_> {
         }
         self.undo
             .push(Undo::Slot(self.slots.get_mut().put(at, slot)));
+    }
+
+    fn put_counter(&mut self, at: &SlotName, mut slot: Slot) -> Result<(), StoreError> {
+        // Corrupt floors must not remove any record.
+        if !slot.is_damaged {
+            self.update_discounts(at, &mut slot.counter)?;
+        }
+        self.put_slot(at, slot);
+        Ok(())
     }
 
     fn put_history(

@@ -108,6 +108,10 @@ impl EntryWrite<'_> {
         let (seen, own, mut superseded) = (self.context(), self.entry.version_dot(), Vec::new());
         for write in writes {
             if let SlotWrite::Reset { floors, .. } = &**write {
+                // Only `put_counter` removes their records.
+                if !slot.counter.discounts.external.is_empty() {
+                    return None;
+                }
                 self.reset(slot, floors);
                 continue;
             }

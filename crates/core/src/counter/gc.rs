@@ -114,6 +114,13 @@ pub(crate) fn adapt_carried<S: ReadState>(
 }
 
 impl Slot {
+    /// Like [`Counter::discount`], unless the sum was collected. A corrupt slot may only have lost the sum, so its repair decides.
+    pub fn discount_if_present(&mut self, discount: Discount) {
+        if self.is_damaged || self.counter.has_sum(discount.replica) {
+            self.counter.discount(discount);
+        }
+    }
+
     /// Whether it shows nothing, and holds sums whose resets are known.
     #[must_use]
     pub fn has_deleted_counter(&self) -> bool {
@@ -134,13 +141,6 @@ impl Counter {
     #[must_use]
     pub fn is_reset(&self) -> bool {
         !self.is_empty() && !self.is_live()
-    }
-
-    /// Like [`Counter::discount`], unless the sum was collected.
-    pub fn discount_if_present(&mut self, discount: Discount) {
-        if self.has_sum(discount.replica) {
-            self.discount(discount);
-        }
     }
 
     pub(crate) fn has_sum(&self, origin: ReplicaId) -> bool {

@@ -1,10 +1,10 @@
 //! Decides which twin counts in a counter, and finds the additions whose request a reset has seen.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
-use super::{Retraction, Twin, TwinState, each_twinned, shares_key, writes_to};
-use crate::counter::{Contribution, Counter, Discount, Floor, Position};
+use super::{Retraction, Twin, TwinState, append, each_twinned, shares_key, writes_to};
+use crate::counter::{Contribution, Counter, Discount, Floor, Fraction, Position};
 use crate::entry::{Entry, IndexedEntry, Operation, Scope, SlotWrite};
 use crate::hlc::Timestamp;
 use crate::ids::{CollectionName, Dot, Key};
@@ -12,6 +12,9 @@ use crate::level::Level;
 use crate::path::Path;
 use crate::rights;
 use crate::state::{ReadState, SlotName};
+
+/// An entry that retracts so many additions takes those of no further twin. Stored bytes depend on this number.
+const RETRACTIONS_MAX: usize = 4096;
 
 /// A counter, and the discount that cancels one addition to it.
 pub type Addition = (SlotName, Discount);
@@ -94,14 +97,119 @@ fn losers(
     })
 }
 
+/// The retractions of additions that did not fit into one entry.
+#[derive(Default)]
+pub struct Backlog {
+    /// The retractions in the current entry.
+    written: usize,
+    /// Counters, each with the next entry of one origin to check.
+    rest: VecDeque<(SlotName, Dot)>,
+}
+
+impl Backlog {
+    /// The operations of the next entry. Empty once nothing is left.
+    ///
+    /// # Errors
+    /// When the state cannot be read.
+    pub fn next_operations<S: TwinState>(&mut self, state: &S) -> Result<Vec<Operation>, S::Error> {
+        let mut operations = Vec::<Operation>::new();
+        self.written = 0;
+        while self.written < RETRACTIONS_MAX
+            && let Some((at, first)) = self.rest.pop_front()
+        {
+            let counter: Counter = state.slot(&at)?.counter;
+            let Some(sum) = counter.sum_of(first.replica) else {
+                continue;
+            };
+            let mut found = Survivors::default();
+            each_twinned(state, first, sum.position.seq, |dot, twins| {
+                let additions = surviving(state, &at, &counter, dot, twins)?;
+                found.note(dot, &additions, self.room());
+                Ok(found.next.is_none())
+            })?;
+            append(&mut operations, &at, self.retract(&at, &found.counted));
+            if let Some(next) = found.next {
+                self.rest.push_front((at, next));
+            }
+        }
+        Ok(operations)
+    }
+
+    fn room(&self) -> usize {
+        RETRACTIONS_MAX.saturating_sub(self.written)
+    }
+
+    fn retract(&mut self, at: &SlotName, additions: &[Discount]) -> Vec<SlotWrite> {
+        self.written += additions.len();
+        additions
+            .iter()
+            .map(|one| Retraction::Addition(*one).write(at))
+            .collect()
+    }
+}
+
+/// A bounded summary of one origin's additions that have survived the reset of a twin.
+#[derive(Default)]
+struct Survivors {
+    /// The first ones.
+    first: Vec<Discount>,
+    /// Those that still count, before the entry `next`.
+    counted: Vec<Discount>,
+    next: Option<Dot>,
+    last: Option<Position>,
+    amount: i128,
+    fraction: Fraction,
+    discounted: u64,
+}
+
+impl Survivors {
+    fn note(&mut self, dot: Dot, additions: &[(Discount, bool)], room: usize) {
+        if self.next.is_none() && self.counted.len() >= room && !additions.is_empty() {
+            self.next = Some(dot);
+        }
+        for &(one, is_discounted) in additions {
+            // An operation is recognised as a retraction by its first write.
+            if self.first.len() < room.max(1) {
+                self.first.push(one);
+            }
+            if self.next.is_none() && !is_discounted && !one.is_zero() {
+                self.counted.push(one);
+            }
+            self.last = Some(one.position);
+            self.amount += i128::from(one.delta);
+            self.fraction = self.fraction.plus(one.fraction);
+            self.discounted += u64::from(is_discounted);
+        }
+    }
+
+    /// Resets an origin that has added nothing else, so that a deleted counter is absent instead of zero.
+    fn floor(&self, counter: &Counter, sum: &Contribution) -> Option<Floor> {
+        let discounts = counter
+            .discounted()
+            .filter(|one| one.replica == sum.replica);
+        let is_all = self.last == Some(sum.position)
+            && self.amount == sum.total - sum.floor_total
+            && sum.floor_fraction.plus(self.fraction) == sum.fraction
+            && discounts.map(|one| one.count).sum::<u64>() == self.discounted;
+        is_all.then_some(Floor {
+            replica: sum.replica,
+            position: sum.position,
+            total: sum.total,
+            fraction: sum.fraction,
+        })
+    }
+}
+
 pub(super) fn retractions<S: TwinState>(
     state: &S,
     at: &SlotName,
     counter: &Counter,
     only: Option<Dot>,
+    backlog: &mut Backlog,
 ) -> Result<Vec<SlotWrite>, S::Error> {
-    let mut writes = Vec::new();
-    if counter.discounts.is_empty() && counter.contributions.iter().all(|sum| sum.floor.index == 0)
+    let mut writes = Vec::<SlotWrite>::new();
+    if counter.discounted().next().is_none()
+        && counter.contributions.iter().all(|sum| sum.floor.index == 0)
     {
         return Ok(writes);
     }
@@ -110,7 +218,7 @@ pub(super) fn retractions<S: TwinState>(
         .iter()
         .filter(|sum| sum.position > sum.floor)
     {
-        let mut reset = Vec::<Discount>::new();
+        let mut found = Survivors::default();
         let (first, last) = match only {
             Some(dot) if dot.replica == sum.replica && dot.seq <= sum.position.seq => {
                 (dot, dot.seq)
@@ -119,23 +227,56 @@ pub(super) fn retractions<S: TwinState>(
             None => (Dot::new(sum.replica, sum.floor.seq), sum.position.seq),
         };
         each_twinned(state, first, last, |dot, twins| {
-            reset.extend(reset_through_twins(state, at, counter, dot, twins)?);
+            let additions = surviving(state, at, counter, dot, twins)?;
+            found.note(dot, &additions, backlog.room());
             Ok(true)
         })?;
-        reset.retain(|one| one.position > sum.floor);
-        let floor = floor_after(counter, sum, &reset);
-        reset.retain(|one| floor.is_some() || (!one.is_zero() && !counter.discounts.contains(one)));
-        writes.extend(
-            reset
-                .into_iter()
-                .map(|one| Retraction::Addition(one).write(at)),
-        );
-        writes.extend(floor.map(|floor| SlotWrite::Reset {
-            path: at.path.clone(),
-            floors: vec![floor],
-        }));
+        if let Some(floor) = found.floor(counter, sum) {
+            // The reset also covers the additions that are not named.
+            writes.extend(backlog.retract(at, &found.first));
+            writes.push(SlotWrite::Reset {
+                path: at.path.clone(),
+                floors: vec![floor],
+            });
+        } else {
+            writes.extend(backlog.retract(at, &found.counted));
+            backlog
+                .rest
+                .extend(found.next.map(|next| (at.clone(), next)));
+        }
     }
     Ok(writes)
+}
+
+/// The additions of the entry `dot` that have survived the reset of a twin, and whether each is discounted.
+fn surviving<S: TwinState>(
+    state: &S,
+    at: &SlotName,
+    counter: &Counter,
+    dot: Dot,
+    twins: &[Twin],
+) -> Result<Vec<(Discount, bool)>, S::Error> {
+    let known: Vec<Discount> = if counter
+        .external_totals()
+        .any(|total| total.replica == dot.replica)
+    {
+        state.external_discounts(at, dot)?
+    } else {
+        counter.discounts.of_entry(dot)
+    };
+    let is_known = |one: Discount| {
+        known
+            .binary_search_by_key(&one.position, |other| other.position)
+            .is_ok_and(|place| known[place] == one)
+    };
+    let mut reset: Vec<Discount> =
+        reset_through_twins(state, at, counter, dot, twins, !known.is_empty())?;
+    reset.retain(|one| {
+        counter
+            .sum_of(dot.replica)
+            .is_some_and(|sum| one.position > sum.floor)
+    });
+    Ok(reset.into_iter().map(|one| (one, is_known(one))).collect())
 }
 
 /// The additions of the entry `dot`, if a reset has seen those of a twin.
@@ -145,6 +286,7 @@ fn reset_through_twins<S: TwinState>(
     counter: &Counter,
     dot: Dot,
     twins: &[Twin],
+    is_discounted: bool,
 ) -> Result<Vec<Discount>, S::Error> {
     let added = |entry: &IndexedEntry| -> Vec<Discount> {
         let found = entry.writes_to(at).into_iter();
@@ -168,7 +310,7 @@ fn reset_through_twins<S: TwinState>(
         Ok(like)
     };
     for twin in twins {
-        let floor = floor_of(counter, twin.dot, dot);
+        let floor = floor_of(counter, twin.dot, is_discounted);
         if twin.dot.seq <= floor.seq
             && added_by(twin, dot)?
                 .last()
@@ -215,42 +357,13 @@ fn sets_cross<S: TwinState>(
     Ok(crosses)
 }
 
-/// Resets an origin that has added nothing else, so that a deleted counter is absent instead of zero.
-fn floor_after(counter: &Counter, sum: &Contribution, reset: &[Discount]) -> Option<Floor> {
-    let amount: i128 = reset.iter().map(|one| i128::from(one.delta)).sum();
-    let mut discounts = counter
-        .discounts
-        .iter()
-        .filter(|one| one.replica == sum.replica);
-    // Both lists are sorted, so one pass suffices.
-    let mut unmatched = reset.iter();
-    let is_all = reset.last()?.position == sum.position
-        && amount == sum.total - sum.floor_total
-        && reset
-            .iter()
-            .fold(sum.floor_fraction, |all, one| all.plus(one.fraction))
-            == sum.fraction
-        && discounts.all(|one| unmatched.any(|other| other == one));
-    is_all.then_some(Floor {
-        replica: sum.replica,
-        position: sum.position,
-        total: sum.total,
-        fraction: sum.fraction,
-    })
-}
-
-/// How far the sum of `twin` was reset. If `copy` was discounted in favour of a sum that is missing, that sum was reset and collected.
-fn floor_of(counter: &Counter, twin: Dot, copy: Dot) -> Position {
-    let sum = counter
-        .contributions
-        .iter()
-        .find(|sum| sum.replica == twin.replica);
-    let is_discounted = || counter.discounts.has_entry(copy);
-    match sum {
-        Some(sum) if sum.floor.index > 0 || (sum.floor.seq > twin.seq && is_discounted()) => {
+/// How far the sum of `twin` was reset. If its copy was discounted in favour of a sum that is missing, that sum was reset and collected.
+fn floor_of(counter: &Counter, twin: Dot, is_discounted: bool) -> Position {
+    match counter.sum_of(twin.replica) {
+        Some(sum) if sum.floor.index > 0 || (sum.floor.seq > twin.seq && is_discounted) => {
             sum.floor
         }
-        None if is_discounted() => Position {
+        None if is_discounted => Position {
             seq: twin.seq,
             index: u32::MAX,
         },

@@ -14,6 +14,7 @@ pub mod claims;
 pub mod collections;
 pub mod deferred;
 pub mod difference;
+pub(crate) mod discounts;
 pub mod drops;
 pub mod due;
 pub mod expiry;

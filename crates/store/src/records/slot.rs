@@ -8,7 +8,9 @@ use prost::Message;
 use prost::encoding::{self, WireType};
 
 use atoll_core::content::{Class, Content, Value};
-use atoll_core::counter::{Contribution, Counter, Discount, Fraction, Position};
+use atoll_core::counter::{
+    Contribution, Counter, Discount, DiscountTotal, Discounts, Fraction, Position,
+};
 use atoll_core::provenance::Provenance;
 use atoll_core::slot::{ConflictMark, HistoryEnd, Partner, Slot, Version};
 use atoll_core::wire::{pb, read_all};
@@ -126,6 +128,7 @@ fn with_siblings(slot: &Slot, siblings: Vec<VersionPb>) -> SlotPb {
             .map(contribution_to_pb)
             .collect(),
         discounts: counter.discounts.iter().map(discount_to_pb).collect(),
+        external_discounts: counter.discounts.external.iter().map(total_to_pb).collect(),
         swept: (!swept.is_empty()).then(|| swept.into()),
         is_due: *is_due,
         inline_history: inline_history.clone(),
@@ -189,6 +192,14 @@ fn from_pb(slot: SlotPb) -> Result<Slot, BadRecord> {
             last: Dot::new(ReplicaId(end.replica), end.seq),
         })
     });
+    let mut discounts: Discounts = slot
+        .discounts
+        .iter()
+        .map(discount_from_pb)
+        .collect::<Result<Discounts, BadRecord>>()?;
+    for total in &slot.external_discounts {
+        discounts.external.push(total_from_pb(total)?);
+    }
     Ok(Slot {
         siblings: read_all(slot.siblings, version_from_pb)?,
         history: history?,
@@ -202,11 +213,7 @@ fn from_pb(slot: SlotPb) -> Result<Slot, BadRecord> {
         is_damaged: false,
         counter: Counter {
             contributions: read_all(slot.contributions, contribution_from_pb)?,
-            discounts: slot
-                .discounts
-                .iter()
-                .map(discount_from_pb)
-                .collect::<Result<_, _>>()?,
+            discounts,
         },
     })
 }
@@ -358,7 +365,7 @@ fn contribution_from_pb(c: ContributionPb) -> Result<Contribution, BadRecord> {
     })
 }
 
-fn discount_to_pb(discount: &Discount) -> DiscountPb {
+pub(super) fn discount_to_pb(discount: &Discount) -> DiscountPb {
     let Discount {
         replica,
         position,
@@ -374,7 +381,7 @@ fn discount_to_pb(discount: &Discount) -> DiscountPb {
     }
 }
 
-fn discount_from_pb(discount: &DiscountPb) -> Result<Discount, BadRecord> {
+pub(super) fn discount_from_pb(discount: &DiscountPb) -> Result<Discount, BadRecord> {
     Ok(Discount {
         replica: ReplicaId(discount.replica),
         position: Position {
@@ -383,6 +390,32 @@ fn discount_from_pb(discount: &DiscountPb) -> Result<Discount, BadRecord> {
         },
         delta: discount.delta,
         fraction: fraction_from_pb(&discount.fraction)?,
+    })
+}
+
+fn total_to_pb(total: &DiscountTotal) -> DiscountTotalPb {
+    let DiscountTotal {
+        replica,
+        count,
+        delta,
+        fraction,
+    } = *total;
+    DiscountTotalPb {
+        replica: replica.0,
+        count,
+        delta: delta.to_le_bytes().to_vec(),
+        fraction: fraction.to_bytes(),
+    }
+}
+
+fn total_from_pb(total: &DiscountTotalPb) -> Result<DiscountTotal, BadRecord> {
+    let delta = <[u8; 16]>::try_from(total.delta.as_slice())
+        .map_err(|_| damaged(KIND, "a sum that is not 16 bytes"))?;
+    Ok(DiscountTotal {
+        replica: ReplicaId(total.replica),
+        count: total.count,
+        delta: i128::from_le_bytes(delta),
+        fraction: fraction_from_pb(&total.fraction)?,
     })
 }
 
@@ -431,6 +464,8 @@ struct SlotPb {
     is_due: bool,
     #[prost(bytes = "bytes", tag = "7")]
     inline_history: Bytes,
+    #[prost(message, repeated, tag = "8")]
+    external_discounts: Vec<DiscountTotalPb>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -522,7 +557,19 @@ struct ContributionPb {
 }
 
 #[derive(Clone, PartialEq, Message)]
-struct DiscountPb {
+struct DiscountTotalPb {
+    #[prost(fixed64, tag = "1")]
+    replica: u64,
+    #[prost(uint64, tag = "2")]
+    count: u64,
+    #[prost(bytes = "vec", tag = "3")]
+    delta: Vec<u8>,
+    #[prost(bytes = "vec", tag = "4")]
+    fraction: Vec<u8>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct DiscountPb {
     #[prost(fixed64, tag = "1")]
     replica: u64,
     #[prost(uint64, tag = "2")]
@@ -661,6 +708,23 @@ mod tests {
         000000000010ac0218022210ffffffffffffffffffffffffffffff7f28ab0230
         013a1000000000000000000000000000000080
         ");
+    }
+
+    #[test]
+    fn a_total_of_discounts_is_pinned() {
+        let mut slot = Slot::default();
+        slot.counter.discounts.external.push(DiscountTotal {
+            replica: ReplicaId(1),
+            count: 2,
+            delta: 3,
+            fraction: Fraction::ZERO,
+        });
+        let record: Vec<u8> = encode(&slot);
+        assert_eq!(
+            hex(&record),
+            "01421d09010000000000000010021a1003000000000000000000000000000000"
+        );
+        assert_eq!(decode(Bytes::from(record)).unwrap(), slot);
     }
 
     #[test]

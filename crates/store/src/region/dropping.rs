@@ -16,7 +16,7 @@ use crate::part::{Part, Size};
 use crate::records::arrival::Arrival;
 use crate::records::drops::{Clearing, DropRecord};
 use crate::records::index::{Building, end_of};
-use crate::records::{expiry, ledger_row, numbers, revisions, slot_key};
+use crate::records::{discounts, expiry, ledger_row, numbers, revisions, slot_key};
 
 /// Records that one command walks over.
 const STEP: Size = Size {
@@ -157,6 +157,7 @@ impl Work<'_> {
         (catalog.indexes).retain(|one| one.collection != *name || declared.contains_key(name));
         self.tx.clear_slots(name)?;
         self.tx.clear_resolved(name)?;
+        self.tx.clear_records(discounts::collection_prefix(name));
         self.tx.clear_records(revisions::prefix(name));
         self.tx.clear_records(numbers::key(name, ""));
         self.forget_remade(name);

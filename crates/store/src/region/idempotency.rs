@@ -135,15 +135,17 @@ impl Work<'_> {
                     .collect::<Result<Vec<_>, _>>()?;
                 // For `TwinState::holds_documents`.
                 self.tx.catalog = Some(Arc::clone(&self.catalog));
-                let operations = retries::retractions(&self.tx, names, only)?;
+                let mut backlog = retries::Backlog::default();
+                let mut operations = retries::retractions(&self.tx, names, only, &mut backlog)?;
                 self.tx.catalog = None;
-                if !operations.is_empty() {
+                while !operations.is_empty() {
                     has_retracted = true;
                     self.originate_whole(Entry {
                         operations,
                         ..self.next_reaction(now)
                     })?;
                     self.spill_entries()?;
+                    operations = backlog.next_operations(&self.tx)?;
                 }
             }
             if !has_retracted {

@@ -31,7 +31,7 @@ impl Work<'_> {
             self.tx.finish_delete(&at.collection, &at.key)?;
         }
         for key in repair.differences.iter().map(|one| &one.slot) {
-            let right = right.get(key).cloned().unwrap_or_default();
+            let mut right = right.get(key).cloned().unwrap_or_default();
             let of_users = slot_key::decode(key)
                 .ok()
                 .filter(|at| at.collection.is_access());
@@ -42,6 +42,9 @@ impl Work<'_> {
                 .map(slot::decode_or_mark)
                 .transpose();
             let (Ok(at), Ok(_)) = (slot_key::decode(key), stored) else {
+                if let Ok(at) = slot_key::decode(key) {
+                    self.tx.recount_discounts(&at, &mut right.counter)?;
+                }
                 // No transaction could read what is there.
                 match right.is_empty() {
                     true => self.direct.delete(Family::State, key),
@@ -55,8 +58,12 @@ impl Work<'_> {
             };
             let stored = self.tx.slot(&at)?;
             if compare::canonical(&stored) != compare::canonical(&right) {
+                let mut repaired: Slot = mended(stored, right);
+                self.tx.recount_discounts(&at, &mut repaired.counter)?;
                 let watched = self.watch([(&at.collection, &at.key)].into_iter())?;
-                self.tx.put_slot(&at, mended(stored, right));
+                // After a spill, a root must be read before it is written.
+                self.tx.slot(&at)?;
+                self.tx.put_slot(&at, repaired);
                 self.reindex(&watched, self.next.time, Writer::Store)?;
             }
         }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use atoll_core::counter::Discount;
 use atoll_core::entry::{IndexedEntry, Scope};
 use atoll_core::extent::READ_WORK;
 use atoll_core::idempotency::Application;
@@ -14,7 +15,7 @@ use atoll_core::{
 
 use super::{ScratchSet, Transaction};
 use crate::error::StoreError;
-use crate::records::{slot_key, twins};
+use crate::records::{discounts, slot_key, twins};
 
 #[derive(Default)]
 pub(super) struct Twins {
@@ -252,8 +253,8 @@ impl Transaction<'_> {
         for (at, discount) in additions {
             self.finish_delete(&at.collection, &at.key)?;
             let mut slot = self.slot(&at)?;
-            slot.counter.discount_if_present(discount);
-            self.put_slot(&at, slot);
+            slot.discount_if_present(discount);
+            self.put_counter(&at, slot)?;
             self.spill_if_large()?;
         }
         Ok(())
@@ -329,6 +330,14 @@ impl TwinState for Transaction<'_> {
     ) -> Result<Option<T>, StoreError> {
         let mut entries = self.entries.borrow_mut();
         entries.read(&self.base, dot, scope, read)
+    }
+
+    fn external_discounts(&self, at: &SlotName, dot: Dot) -> Result<Vec<Discount>, StoreError> {
+        let mut all = Vec::<Discount>::new();
+        for (_, record) in self.first_records(&discounts::entry_prefix(at, dot), usize::MAX)? {
+            all.push(discounts::decode(record)?);
+        }
+        Ok(all)
     }
 
     fn may_be_dropped(&self, collection: &CollectionName, twin: &Twin) -> bool {

@@ -111,7 +111,15 @@ impl<S: TwinState> Survivor<'_, S> {
     fn remaining(&self, at: &SlotName, mut slot: Slot) -> Result<Vec<Dot>, S::Error> {
         self.state.count_reads(1 + slot.counter.discounts.len());
         let mut writes = retractions(self.state, at, &slot, self.voided)?;
-        writes.extend(additions::retractions(self.state, at, &slot.counter, None)?);
+        // Only resets change the result, and a backlog has none.
+        let mut backlog = additions::Backlog::default();
+        writes.extend(additions::retractions(
+            self.state,
+            at,
+            &slot.counter,
+            None,
+            &mut backlog,
+        )?);
         for write in &writes {
             if let SlotWrite::Retract { retraction, .. } = write {
                 retraction.apply(&mut slot);

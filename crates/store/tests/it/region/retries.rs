@@ -1,6 +1,7 @@
 //! A request that several regions accept is one write.
 
 mod carriers;
+mod discounts;
 mod expiries;
 mod merges;
 mod restores;
