@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::{Buf as _, BytesMut};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 use tokio::time::timeout;
-use tokio_util::io::{poll_read_buf, poll_write_buf};
+use tokio_util::io::poll_read_buf;
 
 use crate::memory::UNCOUNTED_BYTES;
 use crate::output::Output;
@@ -113,14 +113,11 @@ impl Socket {
 
     fn poll_send(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         while self.output.has_remaining() {
-            some_bytes(
-                &self.traffic.output_bytes,
-                ready!(poll_write_buf(
-                    Pin::new(&mut self.stream),
-                    context,
-                    &mut self.output
-                )),
-            )?;
+            // For one buffer, `send` is cheaper than `writev`, which passes through the kernel's file layer.
+            let stream = Pin::new(&mut self.stream);
+            let sent: usize = ready!(stream.poll_write(context, self.output.chunk()))?;
+            some_bytes(&self.traffic.output_bytes, Ok(sent))?;
+            self.output.advance(sent);
         }
         shrink(&mut self.output.tail);
         Pin::new(&mut self.stream).poll_flush(context)
