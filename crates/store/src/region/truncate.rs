@@ -16,7 +16,7 @@ use crate::log;
 use crate::part::{Part, Size};
 use crate::records::retained::Retained;
 use crate::records::{arrival, due, log_index, slot_key};
-use crate::transaction::{Horizon, Look};
+use crate::transaction::{DEFERRED_DELETES_MIN, Horizon, Look};
 
 /// What one command drops of the log.
 const ENTRIES_MAX: u64 = 8192;
@@ -28,6 +28,8 @@ const DUE: Size = Size {
 };
 /// Versions and hidden fields that it looks at. A value counts as one more for each KiB.
 const BUDGET: usize = 4096;
+// A deferred sweep must end the pass, because a further sweep of its Document would finish the slices at once.
+const _: () = assert!(BUDGET <= DEFERRED_DELETES_MIN);
 
 /// The beginning of the log, as it would be after a truncation.
 struct Prefix {
