@@ -205,7 +205,7 @@ impl<S: ReadState> Keyed<'_, S> {
                 continue;
             }
             if !path.is_root() {
-                let slot: Slot = self.slot(path)?;
+                let slot: Slot = self.state.slot(&self.name(path)).map_err(Failure::State)?;
                 if !slot.is_empty() {
                     visit(path.clone(), slot);
                 }

@@ -4,6 +4,7 @@ use std::ops::ControlFlow;
 
 use bytes::Bytes;
 
+use atoll_core::abridged::RepeatedKeys;
 use atoll_core::apply::{self, Effects, EntryWrite};
 use std::sync::Arc;
 
@@ -155,6 +156,16 @@ impl Work<'_> {
                     .map(|intent| (&intent.collection, &intent.key)),
             )
             .map_err(Failure::State)?;
+        let repeated = RepeatedKeys::of(&entry, &intents, |name| {
+            self.catalog
+                .collections
+                .get(name)
+                .map(|spec| spec.data_type)
+        });
+        let mut is_abridged = false;
+        for root in repeated.scanned() {
+            is_abridged |= self.tx.abridge_key(root).map_err(Failure::State)?;
+        }
         entry.operations.reserve_exact(intents.len());
         let (mut index, extent) = (0, Extent::default());
         let named = (request.idempotency.as_ref()).map(atoll_core::IdempotencyKey::bytes);
@@ -170,6 +181,12 @@ impl Work<'_> {
                 self.originate(origin, request, intent, place, &mut index, &extent, output);
             self.spend(extent.take_work());
             let mut operation = originated.map_err(|failure| failure.of(place, intents.len()))?;
+            if repeated.contains(&operation) {
+                is_abridged |= self
+                    .tx
+                    .abridge_written(&operation)
+                    .map_err(Failure::State)?;
+            }
             if !operation.writes.is_empty() {
                 if self.tx.has_spilled() {
                     operation.writes.pack();
@@ -178,7 +195,10 @@ impl Work<'_> {
             }
         }
         allowance.check(entry.settling_bytes())?;
-        let is_rewritten = entry.settle();
+        let is_rewritten = entry.settle() || is_abridged;
+        if is_abridged {
+            repeated.keep_last_drops(&mut entry);
+        }
         if is_rewritten {
             self.roll_back_draft().map_err(Failure::State)?;
             apply::apply(&mut self.tx, &entry).map_err(Failure::State)?;

@@ -2,12 +2,13 @@
 
 use std::borrow::Cow;
 use std::cell::Cell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
 use atoll_core::expand::Failure;
 use atoll_core::intent::{Action, Intent, Precondition, Rejection};
+use atoll_core::lifetime::Lifetime;
 use atoll_core::state::{ReadState as _, SlotName};
 use atoll_core::{Dot, Entry, Level, Operation, Timestamp, expiry, view};
 
@@ -103,6 +104,7 @@ impl Work<'_> {
         now: Option<Timestamp>,
     ) -> Result<Vec<Operation>, StoreError> {
         let mut objections = Vec::new();
+        let mut checked = BTreeMap::<SlotName, Vec<Option<Lifetime>>>::new();
         let is_mine = |origin| sweep::responsible(origin, &self.catalog.regions) == Some(self.me());
         for operation in &entry.operations {
             let spec = self.catalog.collections.get(&operation.collection);
@@ -110,6 +112,18 @@ impl Work<'_> {
                 && entry.level >= Level::EXPIRY_EVERYWHERE
                 && now.is_some_and(|now| self.may_write(now).is_ok())
             {
+                // Operations on one key share their context and expiry, so reading the key again would find the same.
+                if self.catalog.level >= Level::BOUNDED_COMMANDS
+                    && operation.expires.is_some()
+                    && operation.writes.stream().any(|write| write.sets_expiry())
+                {
+                    let root = SlotName::root(&operation.collection, &operation.key);
+                    let lifetimes = checked.entry(root).or_default();
+                    if lifetimes.contains(&operation.merging.lifetime) {
+                        continue;
+                    }
+                    lifetimes.push(operation.merging.lifetime);
+                }
                 let failed = Cell::new(None);
                 let is_ordered = |dot| {
                     let ordered = self.tx.is_ordered_by_twins(entry, operation, dot);

@@ -38,6 +38,7 @@ impl Transaction<'_> {
         let has_twins = self.link_twins(entry, is_stock)?;
         self.twins.unchecked.clear();
         self.twins.only = Some(entry.version_dot());
+        let mut scanned = BTreeSet::<SlotName>::new();
         for operation in &entry.operations {
             let context = operation.context.as_ref().unwrap_or(&entry.dependencies);
             // A compaction that has seen all twins may still have missed their retraction.
@@ -63,14 +64,14 @@ impl Transaction<'_> {
             for write in operation.writes.stream() {
                 let write = &*write;
                 let at = operation.slot(write.path());
-                if deletes_text
+                let reaches_below = deletes_text
                     || matches!(
                         write,
                         SlotWrite::Sweep { .. }
                             | SlotWrite::DropElements { .. }
                             | SlotWrite::Assign { clear: true, .. }
-                    )
-                {
+                    );
+                if reaches_below && (!at.path.is_root() || scanned.insert(at.clone())) {
                     self.with_pages_below(&at, |tx, page| {
                         for (path, slot) in page {
                             if !(slot.siblings.is_empty() && slot.counter.is_empty()) {

@@ -8,6 +8,7 @@ use std::borrow::Cow;
 use serde_json::Value as Json;
 
 use super::lineage::{self, Parent, births_of, members};
+use crate::abridged::is_same;
 use crate::collection::{Policy, UpdateDelete};
 use crate::content::{Content, Value};
 use crate::entry::SlotWrite;
@@ -295,7 +296,8 @@ impl<'a, S: ReadState> Edit<'a, S> {
             return Ok(field.versions().next().is_some() && self.saw_replaced(field, value)?);
         }
         let winner = view::choose_among(&self.keyed.lens, self.seen(field)).winner;
-        Ok(winner.is_some_and(|v| matches!(&v.content, Content::Value(shown) if shown == value)))
+        Ok(winner
+            .is_some_and(|v| matches!(&v.content, Content::Value(shown) if is_same(shown, value))))
     }
 
     /// The same of a field that one write has changed since the writer read it. Only what a lone version has replaced is

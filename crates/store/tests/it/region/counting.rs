@@ -15,6 +15,7 @@ pub(crate) struct Counting {
     pub(crate) committed: Mutex<Batch>,
     pub(crate) reads: AtomicUsize,
     pub(crate) entries_read: AtomicUsize,
+    pub(crate) slot_bytes_read: AtomicUsize,
     pub(crate) scans: AtomicUsize,
 }
 
@@ -29,6 +30,12 @@ impl Counting {
         });
         families.filter(|family| *family == wanted).count()
     }
+
+    fn count_bytes(&self, family: Family, bytes: usize) {
+        if family == Family::State {
+            self.slot_bytes_read.fetch_add(bytes, Ordering::Relaxed);
+        }
+    }
 }
 
 impl Read for Counting {
@@ -36,7 +43,9 @@ impl Read for Counting {
         self.reads.fetch_add(1, Ordering::Relaxed);
         self.entries_read
             .fetch_add(usize::from(family == Family::Arrival), Ordering::Relaxed);
-        self.inner.get(family, key)
+        let record: Option<Bytes> = self.inner.get(family, key)?;
+        self.count_bytes(family, record.as_ref().map_or(0, Bytes::len));
+        Ok(record)
     }
 
     fn scan(
@@ -51,6 +60,7 @@ impl Read for Counting {
         self.scans.fetch_add(1, Ordering::Relaxed);
         let mut count = |key: &[u8], value: &[u8]| {
             self.reads.fetch_add(1, Ordering::Relaxed);
+            self.count_bytes(family, value.len());
             visit(key, value)
         };
         self.inner.scan(family, from, to, direction, &mut count)

@@ -40,6 +40,7 @@ mod lifetimes;
 mod log;
 mod members;
 mod mixed;
+mod old_contexts;
 mod pages;
 mod recovery;
 mod redis_clients;

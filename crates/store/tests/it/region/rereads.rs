@@ -184,7 +184,7 @@ fn reads_of(pair: &Pair, line: &str) -> usize {
 }
 
 /// A copy of the first region, whose reads are counted from now on.
-fn replayed(regions: &Regions) -> (Arc<Counting>, Region) {
+pub(super) fn replayed(regions: &Regions) -> (Arc<Counting>, Region) {
     let engine = Arc::new(Counting::default());
     Region::form(&*engine, &identity(0)).unwrap();
     let mut region = Region::open(engine.clone()).unwrap().unwrap();
