@@ -22,6 +22,8 @@ use crate::engine::{Batch, Change, Decoded, Family};
 const SHARDS: usize = 16;
 /// An estimate of an item's table entry, reference count and allocator rounding.
 const OVERHEAD_BYTES: usize = 192;
+/// The part of that which stays allocated after the item is removed.
+const ENTRY_BYTES: usize = 128;
 /// A commit holds a shard's lock for at most this many writes.
 const RUN_MAX: usize = 128;
 
@@ -48,6 +50,7 @@ impl Table {
     pub(super) fn new(capacity_bytes: usize) -> Table {
         let shard = || Shard {
             items: Cache::with_weighter(capacity_bytes.div_ceil(SHARDS) as u64, ByMemory),
+            entries: 0,
             generations: [0; Family::ALL.len()],
         };
         Table {
@@ -268,6 +271,8 @@ impl Commit<'_> {
 
 struct Shard {
     items: Cache<Name<Box<[u8]>>, Item, ByMemory>,
+    /// The most items that the table has held. The library never frees an entry.
+    entries: usize,
     /// By family. Only items of the current generation are valid.
     generations: [u64; Family::ALL.len()],
 }
@@ -304,6 +309,22 @@ impl Shard {
         // A soft replacement does not count as a use, so a bulk import cannot displace hot keys.
         if let Err((owned, item)) = self.items.replace(owned, item, true) {
             self.items.insert(owned, item);
+        }
+        self.shrink_if_sparse();
+    }
+
+    /// Rebuilds the table once its unused entries take a sixteenth of the capacity, so the amortized cost is constant.
+    fn shrink_if_sparse(&mut self) {
+        self.entries = self.entries.max(self.items.len());
+        let unused_bytes = (self.entries - self.items.len()) * ENTRY_BYTES;
+        let capacity_bytes = self.items.capacity();
+        if unused_bytes as u64 > capacity_bytes / 16 {
+            let empty = Cache::with_weighter(capacity_bytes, ByMemory);
+            let mut sparse = std::mem::replace(&mut self.items, empty);
+            for (name, item) in sparse.drain() {
+                self.items.insert(name, item);
+            }
+            self.entries = self.items.len();
         }
     }
 }
@@ -390,4 +411,28 @@ fn sharding_prefix(family: Family, key: &[u8]) -> &[u8] {
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_table_shrinks_when_large_items_replace_tiny_ones() {
+        const SHARD_BYTES: usize = 256 << 10;
+        let table = Table::new(SHARDS * SHARD_BYTES);
+        let mut shard = lock(&table.shards[0]);
+        let [tiny, large] = [0_usize, 8000].map(|value_bytes| {
+            let value = Bytes::from(vec![0_u8; value_bytes]);
+            for key in (0..1200_u32).map(u32::to_be_bytes) {
+                let name = Name::record(Family::Meta, &key);
+                shard.set(Version(0), name, None);
+                shard.set(Version(0), name, Some(Content::Record(Some(value.clone()))));
+                assert!(shard.peek(name).is_some());
+            }
+            shard.items.memory_used().entries
+        });
+        assert!(tiny > SHARD_BYTES / 4, "{tiny}");
+        assert!(large < SHARD_BYTES / 8, "{large}");
+    }
 }
