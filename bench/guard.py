@@ -3,7 +3,7 @@
 
 Each binary runs two regions of one node under Valgrind's callgrind. One connection sends requests to the first region, and
 each write waits for the second, so nothing is batched. All threads of both nodes are counted, and the kernel is not. The binaries
-alternate after each request, so that periodic tasks run equally long in both. The median of five turns hides rare background work.
+alternate after each request, so that periodic tasks run equally long in both.
 
 Instruction counts are comparable only if both binaries were built with the same Cargo profile.
 """
@@ -44,6 +44,9 @@ LIMITS: dict[str, Callable[[float], float]] = {
     "records": lambda baseline: baseline + 0.75,
     "instructions": lambda baseline: baseline * 1.1,
 }
+# One figure from all turns. Background work, such as anti-entropy, only adds instructions, and can affect most turns.
+# A count of records can also be too low, after a flush.
+ESTIMATES: dict[str, Callable[[list[int]], float]] = {"records": statistics.median, "instructions": min}
 
 
 def main() -> None:
@@ -78,7 +81,7 @@ def main() -> None:
 
 
 def measure(stores: list["Store"], requests: int) -> Iterator[tuple[str, str, float, float]]:
-    """Yields an operation, a unit, and the median cost of one request in each of the two stores."""
+    """Yields an operation, a unit, and the cost of one request in each of the two stores."""
     for name, operation in OPERATIONS.items():
         totals = [[store.totals()] for store in stores]
         for turn in range(TURNS):
@@ -88,7 +91,7 @@ def measure(stores: list["Store"], requests: int) -> Iterator[tuple[str, str, fl
             for store, series in zip(stores, totals, strict=True):
                 series.append(store.totals())
         for unit in totals[0][0]:
-            baseline, candidate = (statistics.median(series[turn + 1][unit] - series[turn][unit] for turn in range(TURNS)) / requests for series in totals)
+            baseline, candidate = (ESTIMATES[unit]([series[turn + 1][unit] - series[turn][unit] for turn in range(TURNS)]) / requests for series in totals)
             if min(baseline, candidate) < 1 and (unit == "instructions" or not name.endswith("GET")):
                 sys.exit(f"guard: counted no {unit} for {name}")
             yield name, unit, baseline, candidate
@@ -99,6 +102,8 @@ class Store:
 
     def __init__(self, stack: contextlib.ExitStack, binary: str, directory: Path, callgrind: bool) -> None:
         self._directory, self._callgrind = directory, callgrind
+        # A killed Valgrind does not remove its pipes.
+        self._pipes = f"--vgdb-prefix={directory}/vgdb"
         self._dumps = self._instructions = 0
         directory.mkdir(parents=True)
         with contextlib.ExitStack() as held:
@@ -139,7 +144,7 @@ class Store:
         if self._callgrind:
             self._dumps += 1
             for region, node in self._nodes.items():
-                subprocess.run(["vgdb", f"--pid={node.pid}", "dump"], check=True, capture_output=True, timeout=120)
+                subprocess.run(["vgdb", self._pipes, f"--pid={node.pid}", "dump"], check=True, capture_output=True, timeout=120)
                 profile = (self._directory / f"{region}.out.{self._dumps}").read_text()
                 self._instructions += int(re.findall(r"(?m)^totals: (\d+)", profile)[0])
             totals["instructions"] = self._instructions
@@ -160,7 +165,7 @@ class Store:
         if region == "eu":
             config["redis"] = {"listen": f"{HOST}:{self._ports['redis']}", "databases": ["cache"]}
         data.with_suffix(".yaml").write_text(json.dumps(config))
-        wrapper = ["valgrind", "--tool=callgrind", f"--callgrind-out-file={data}.out"] if self._callgrind else []
+        wrapper = ["valgrind", "--tool=callgrind", self._pipes, f"--callgrind-out-file={data}.out"] if self._callgrind else []
         with data.with_suffix(".log").open("w") as log:
             node = stack.enter_context(subprocess.Popen([*wrapper, binary, "node", "--config", f"{data}.yaml"], stdout=log, stderr=log))
         stack.callback(node.kill)
