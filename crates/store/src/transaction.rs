@@ -25,6 +25,7 @@ mod mixed;
 mod overlay;
 mod parked;
 mod prune;
+mod read_ahead;
 mod records;
 mod resolution;
 mod resolved;

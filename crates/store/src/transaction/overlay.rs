@@ -3,9 +3,11 @@
 //! There are at most two layers. The upper one holds the changes of one entry, so a rollback discards that layer.
 
 use std::ops::{Bound, ControlFlow};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 
+use super::read_ahead::ReadAhead;
 use crate::engine::{Batch, Direction, Engine, EngineError, Family, KeyRange, Read, Stage, Visit};
 use crate::records::index::end_of;
 
@@ -20,6 +22,7 @@ pub(crate) struct Overlay<'a> {
     pub(super) memory_bytes: usize,
     /// Oldest first.
     layers: Vec<Layer>,
+    ahead: Mutex<ReadAhead>,
 }
 
 struct Layer {
@@ -40,6 +43,7 @@ impl<'a> Overlay<'a> {
             engine: None,
             memory_bytes: usize::MAX,
             layers: Vec::new(),
+            ahead: Mutex::default(),
         }
     }
 
@@ -49,6 +53,7 @@ impl<'a> Overlay<'a> {
 
     pub(super) fn write(&mut self, batch: Batch) -> Result<(), EngineError> {
         let engine = self.engine.ok_or(EngineError::OverBudget)?;
+        self.ahead().discard();
         let mut top = self.layers.pop().unwrap_or_else(Layer::new);
         let mut needed = 0;
         if !top.is_on_disk {
@@ -83,7 +88,12 @@ impl<'a> Overlay<'a> {
     }
 
     pub(super) fn roll_back(&mut self) {
+        self.ahead().discard();
         self.layers.pop();
+    }
+
+    fn ahead(&self) -> MutexGuard<'_, ReadAhead> {
+        self.ahead.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Discards temporary records of the family `meta`, which the engine never has.
@@ -227,8 +237,15 @@ impl Layer {
 
 impl Read for Overlay<'_> {
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
-        self.changed(family, key)?
-            .map_or_else(|| self.stored.get(family, key), Ok)
+        let look_up = || -> Result<Option<Bytes>, EngineError> {
+            self.changed(family, key)?
+                .map_or_else(|| self.stored.get(family, key), Ok)
+        };
+        // Only apply has an engine. Other readers may be charged for each record.
+        if family != Family::State || self.engine.is_none() {
+            return look_up();
+        }
+        self.ahead().get(self, key, look_up)
     }
 
     fn get_uncached(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
