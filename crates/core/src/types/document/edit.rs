@@ -30,17 +30,30 @@ const SLOT_BYTES: usize = 512;
 
 type Slots = Vec<(Path, Slot)>;
 
+/// The slots that a PUT has in memory, in path order.
+enum Loaded {
+    All(Slots),
+    /// Some tombstones are missing.
+    Removable(Slots),
+    Nothing,
+}
+
 /// Makes the document equal to `fields`.
 pub(super) fn put<S: ReadState>(keyed: &Keyed<'_, S>, fields: &Fields) -> Writes<S> {
     let is_new = keyed.slot(&Path::root())?.siblings.is_empty();
-    let (stored, summary): (Option<Slots>, Option<Summary>) = if is_new {
-        (Some(Vec::new()), None)
+    let (stored, summary): (Loaded, Option<Summary>) = if is_new {
+        (Loaded::All(Vec::new()), None)
     } else if let Some(summary) = keyed.summary(false)? {
-        (None, Some(summary))
+        (Loaded::Nothing, Some(summary))
     } else {
         (load_if_small(keyed)?, None)
     };
-    let mut edit = Edit::new(keyed, stored.as_deref());
+    let mut edit = Edit::new(keyed);
+    match &stored {
+        Loaded::All(slots) => edit.whole = Some(slots.as_slice()),
+        Loaded::Removable(slots) => edit.removable = Some(slots.as_slice()),
+        Loaded::Nothing => {}
+    }
     edit.seeks = summary.is_some_and(Summary::has_large_values);
     (edit.is_put, edit.stores_null) = (true, true);
     edit.object(&edit.field(Path::root(), None)?, fields)?;
@@ -50,14 +63,14 @@ pub(super) fn put<S: ReadState>(keyed: &Keyed<'_, S>, fields: &Fields) -> Writes
 
 /// Changes the fields that the merge patch names (RFC 7396), and only those.
 pub(super) fn patch<S: ReadState>(keyed: &Keyed<'_, S>, fields: &Fields) -> Writes<S> {
-    let mut edit = Edit::new(keyed, None);
+    let mut edit = Edit::new(keyed);
     edit.object(&edit.field(Path::root(), None)?, fields)?;
     Ok(edit.writes)
 }
 
 /// Like [`patch`], but stores `null`.
 pub(super) fn merge<S: ReadState>(keyed: &Keyed<'_, S>, fields: &Fields) -> Writes<S> {
-    let mut edit = Edit::new(keyed, None);
+    let mut edit = Edit::new(keyed);
     edit.stores_null = true;
     edit.object(&edit.field(Path::root(), None)?, fields)?;
     Ok(edit.writes)
@@ -65,7 +78,7 @@ pub(super) fn merge<S: ReadState>(keyed: &Keyed<'_, S>, fields: &Fields) -> Writ
 
 /// Puts a tombstone at the root.
 pub(super) fn delete<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
-    let mut edit = Edit::new(keyed, None);
+    let mut edit = Edit::new(keyed);
     edit.remove(&edit.field(Path::root(), None)?)?;
     Ok(edit.writes)
 }
@@ -75,6 +88,8 @@ struct Edit<'a, S> {
     is_put: bool,
     /// All slots in path order, if a PUT has loaded them.
     whole: Option<&'a [(Path, Slot)]>,
+    /// Otherwise at least those that it could remove, if they are few.
+    removable: Option<&'a [(Path, Slot)]>,
     /// Whether a PUT finds fields one by one, which skips the contents of deleted objects.
     seeks: bool,
     /// Otherwise `null` removes a field.
@@ -98,11 +113,12 @@ impl Field<'_> {
 }
 
 impl<'a, S: ReadState> Edit<'a, S> {
-    fn new(keyed: &'a Keyed<'a, S>, whole: Option<&'a [(Path, Slot)]>) -> Self {
+    fn new(keyed: &'a Keyed<'a, S>) -> Self {
         Edit {
             keyed,
             is_put: false,
-            whole,
+            whole: None,
+            removable: None,
             seeks: false,
             stores_null: false,
             writes: Vec::new(),
@@ -194,7 +210,7 @@ impl<'a, S: ReadState> Edit<'a, S> {
         parent: &Parent,
         wanted: &Fields,
     ) -> Result<(), Failure<S::Error>> {
-        let (keyed, whole, first) = (self.keyed, self.whole, self.writes.len());
+        let (keyed, loaded, first) = (self.keyed, self.whole.or(self.removable), self.writes.len());
         let (guarded, seeks) = (keyed.lens.spec.guarded_field(), self.seeks);
         let mut remove_among = |slots: &[(Path, Slot)]| -> Result<(), Failure<S::Error>> {
             for (field, slot) in left_out(slots, path, wanted) {
@@ -214,7 +230,7 @@ impl<'a, S: ReadState> Edit<'a, S> {
             }
             Ok(())
         };
-        if let Some(slots) = whole {
+        if let Some(slots) = loaded {
             return remove_among(slots);
         }
         // `put` has already counted these slots as work.
@@ -361,21 +377,37 @@ impl<'a, S: ReadState> Edit<'a, S> {
 }
 
 /// Reads all slots of the key, and returns them unless they take too much memory.
-fn load_if_small<S: ReadState>(keyed: &Keyed<'_, S>) -> Result<Option<Slots>, Failure<S::Error>> {
+fn load_if_small<S: ReadState>(keyed: &Keyed<'_, S>) -> Result<Loaded, Failure<S::Error>> {
     let bytes_max = keyed
         .state
         .bulk_deletes_min()
         .saturating_mul(KEPT_BYTES_PER_ELEMENT);
     let root: Slot = keyed.slot(&Path::root())?;
     let (mut slots, mut bytes) = (vec![(Path::root(), Slot::default())], 0_usize);
+    let (mut removable_bytes, removable_bytes_max) = (0_usize, bytes_max / 4);
     keyed.scan_key(&root, &mut |path, slot| {
-        bytes += SLOT_BYTES + path.as_bytes().len() + slot.held_bytes();
-        if bytes <= bytes_max {
+        let slot_bytes: usize = SLOT_BYTES + path.as_bytes().len() + slot.held_bytes();
+        // `Edit::remove` ignores a slot that has only tombstones without a conflict.
+        let is_removable: bool = slot
+            .siblings
+            .iter()
+            .any(|v| v.content != Content::Tombstone || v.conflict.partner.is_some());
+        bytes += slot_bytes;
+        if is_removable {
+            removable_bytes += slot_bytes;
+        }
+        if bytes <= bytes_max || (is_removable && removable_bytes <= removable_bytes_max) {
             slots.push((path, slot));
         }
     })?;
     slots[0].1 = root;
-    Ok((bytes <= bytes_max).then_some(slots))
+    Ok(if bytes <= bytes_max {
+        Loaded::All(slots)
+    } else if removable_bytes <= removable_bytes_max {
+        Loaded::Removable(slots)
+    } else {
+        Loaded::Nothing
+    })
 }
 
 /// A path behind all slots of the object's field that contains `slot`. Otherwise, each enclosing object would read those again.

@@ -173,6 +173,29 @@ fn repeated_puts_skip_the_fields_of_deleted_objects() {
     assert!(regions.write(0, 3, &[same, emptied, checked]).is_some());
 }
 
+#[test]
+fn a_put_reads_tombstones_once_for_its_writes_and_once_for_its_etag() {
+    let fields = Vec::from_iter((0..2000).map(|n| format!(r#""f{n}": 1"#))).join(",");
+    let mut regions = regions_with(1, Level::NEWEST, UpdateDelete::UpdateWins);
+    regions.write(0, 1, &[intent("d", "k", put(&format!("{{{fields}}}")))]);
+    regions.write(0, 2, &[intent("d", "k", put(r#"{"z": 1}"#))]);
+    let [streamed, loaded] = [16_usize, 4096].map(|threshold| {
+        let (engine, mut region) = replayed(&regions);
+        region.set_bulk_deletes_min(threshold);
+        region.set_memory(256 << 10);
+        let (now, requests) = (at(3), vec![request(&[intent("d", "k", put("{}"))])]);
+        region
+            .apply(&[Command::Write { now, requests }], Bytes::new())
+            .unwrap();
+        (
+            engine.reads.load(Ordering::Relaxed),
+            engine.changes(atoll_store::engine::Family::State),
+        )
+    });
+    assert!(streamed.0 < loaded.0 + 500, "{streamed:?} {loaded:?}");
+    assert_eq!(streamed.1, loaded.1);
+}
+
 fn reads_of(pair: &Pair, line: &str) -> usize {
     let ((engine, region), commands) = (replayed(&pair.0), batch(line, 0));
     Space::stored(&*engine, region.catalog())
