@@ -78,6 +78,11 @@ impl Scalar {
         }
     }
 
+    /// Keeps only its order and equality. [`Scalar::json`] is null afterwards.
+    pub fn forget_json(&mut self) {
+        self.json = Json::Null;
+    }
+
     /// The value.
     #[must_use]
     pub fn json(&self) -> &Json {

@@ -96,7 +96,13 @@ impl Work<'_> {
                     });
                 };
                 if index.collection == *collection && !index.is_mixed() {
-                    let held = index.held(&self.tx, key)?;
+                    let mut held: Vec<field::Held> = index.held(&self.tx, key)?;
+                    // Only constraints need the old values, which can be long.
+                    if index.field.constraints().next().is_none() {
+                        for (value, _) in &mut held {
+                            value.forget_json();
+                        }
+                    }
                     watch(Before::Holder(self.tx.park(held, &mut used_bytes)?));
                 }
                 if first_referrer == Some(place)
