@@ -99,6 +99,10 @@ impl Work<'_> {
             bytes: 0,
             is_cut: false,
         };
+        // The entry after `last` may be huge, and is not read.
+        if last <= self.retained.dropped {
+            return Ok(prefix);
+        }
         let (surplus, mut failed) = (self.next.log_bytes.saturating_sub(bytes_max), None);
         log::read(self.read, 0, &mut |arrival| {
             if arrival.index > last || (!old.covers(arrival.dot) && prefix.bytes >= surplus) {
@@ -120,7 +124,7 @@ impl Work<'_> {
             prefix.bytes += arrival.frame.len() as u64;
             prefix.is_cut =
                 prefix.bytes >= BYTES_MAX || arrival.index - self.retained.dropped >= ENTRIES_MAX;
-            !prefix.is_cut
+            !prefix.is_cut && arrival.index < last
         })?;
         failed.map_or(Ok(prefix), |error| Err(error.into()))
     }
