@@ -39,7 +39,7 @@ pub(crate) struct Options {
     #[arg(long, default_value_t = 3, value_parser = value_parser!(u32).range(1..))]
     pub(crate) kills: u32,
     /// large: keys of the larger node, by default 30,000,000. recovery, copies: keys copied. rules: keys searched. reads: keys before kill -9; reading takes a tenth as many, conflicts and catch-up a hundredth. production: Documents, by default 20,000
-    #[arg(long, default_value_t = 1_000_000, value_parser = value_parser!(u64).range(10_000..))]
+    #[arg(long, default_value_t = 1_000_000, value_parser = value_parser!(u64).range(1..))]
     #[arg(default_value_if("part", "large", "30000000"))]
     #[arg(default_value_if("part", "production", "20000"))]
     pub(crate) keys: u64,
@@ -79,6 +79,10 @@ impl Options {
     /// Refuses what does not go together, and leaves out peers that are not installed.
     pub(crate) fn checked(mut self) -> Result<Self> {
         ensure!(matches!(self.nodes, 1 | 3), "--nodes is 1 or 3");
+        ensure!(
+            self.keys >= 10_000 || matches!(self.part, Part::Production),
+            "--keys must be at least 10000 for this part"
+        );
         let known = self.part.figures();
         for figure in &self.only {
             ensure!(

@@ -71,11 +71,11 @@ pub(crate) async fn measure(options: &Options, report: &mut Report) -> Result<()
     // Only a server that hangs reaches it.
     let bound = Duration::from_secs(600 + options.keys / 5000 + 10 * u64::from(options.kills))
         + (options.seconds + options.bound) * 20;
-    // That part makes its runs itself.
-    let runs = if matches!(options.part, Part::Large) {
-        1
+    // These parts make their runs themselves.
+    let (runs, bound) = if matches!(options.part, Part::Large | Part::Production) {
+        (1, bound * options.runs)
     } else {
-        options.runs
+        (options.runs, bound)
     };
     for run in 1..=runs {
         for program in &options.programs {

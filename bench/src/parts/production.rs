@@ -1,19 +1,23 @@
 //! YCSB on three regions of three nodes: with TLS, authentication and encrypted backups, and without them.
 //!
+//! Both stores run throughout. They get the same operations in adjacent loads, and alternate in going first, so that a
+//! change in the machine's speed favours neither.
+//!
 //! Metrics are scraped in both. A load can be shorter than the minute between two archive updates, so the benchmark requests
 //! a backup halfway through each load and one after it. The CPU time therefore includes archiving every write.
 
 use std::fs;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use futures_util::future::{try_join, try_join_all};
+use futures_util::future::{join_all, try_join, try_join_all};
 use hyper::{Method, StatusCode};
 use serde_json::{Value, json};
 
 use super::copies::back_up;
 use crate::data::key;
 use crate::http::Http;
-use crate::load::{Length, cost, drive};
+use crate::load::{Cost, Length, cost, drive};
 use crate::options::{Options, Program};
 use crate::report::{Goal, Report, percentile};
 use crate::systems::System as _;
@@ -22,13 +26,15 @@ use crate::systems::atoll_requests::path;
 use crate::tls::Credentials;
 use crate::usage::{cpu_seconds, until_idle};
 use crate::wait;
-use crate::ycsb::{Operation, WORKLOADS, Zipfian, record};
+use crate::ycsb::{Operation, WORKLOADS, Workload, Zipfian, record};
 
 const NODES_PER_REGION: usize = 3;
 const NODES: usize = REGIONS * NODES_PER_REGION;
 const CLIENTS: usize = 4 * NODES;
 const ARCHIVING_REGION: usize = REGIONS - 1;
 const FILL_BATCH: u64 = 100;
+/// More than a load can perform, so that no two loads of a store write the same value.
+const OPERATIONS_PER_LOAD: u64 = 1 << 32;
 const PRODUCTION: &str = "production";
 const PLAIN: &str = "plain";
 const PER_CORE_SECOND: &str = "operations per core-second";
@@ -36,26 +42,31 @@ const PER_SECOND: &str = "operations per second";
 const TAIL: &str = "p99, ms";
 
 pub(super) async fn atoll(program: &Program, options: &Options, report: &mut Report) -> Result<()> {
-    for (configuration, tls) in [(PRODUCTION, true), (PLAIN, false)] {
-        let shape = Shape {
-            nodes: Some(NODES_PER_REGION),
-            tls,
-            ..Shape::USUAL
-        };
-        let store = Atoll::start(program, options, shape).await?;
-        fill(&store, options.keys).await?;
-        let (mut credentials, mut archive) = (None, None);
-        if tls {
-            credentials = Some(require_authentication(&store).await?);
-            archive = Some(enable_backups(&store).await?);
+    let production = Box::pin(Deployment::start(program, options, true)).await?;
+    let plain = Box::pin(Deployment::start(program, options, false)).await?;
+    let mut deployments = [(PRODUCTION, production), (PLAIN, plain)];
+    // The warm-up is not reported.
+    for (_, deployment) in &mut deployments {
+        Box::pin(deployment.load(WORKLOADS[0], options.seconds / 2)).await?;
+    }
+    for run in 1..=options.runs {
+        report.turn(run, &program.name);
+        for workload in WORKLOADS {
+            if !options.wants(workload.name) {
+                continue;
+            }
+            for (configuration, deployment) in &mut deployments {
+                let mut spent = Box::pin(deployment.load(workload, options.seconds)).await?;
+                for (unit, value) in [
+                    (PER_CORE_SECOND, spent.per_core_second()),
+                    (PER_SECOND, spent.per_second()),
+                    (TAIL, percentile(&mut spent.latencies_ms, 99)),
+                ] {
+                    report.add(&figure(workload.name, configuration, unit), value);
+                }
+            }
         }
-        let deployment = Deployment {
-            configuration,
-            store,
-            credentials,
-            archive,
-        };
-        Box::pin(deployment.measure(options, report)).await?;
+        deployments.reverse();
     }
     Ok(())
 }
@@ -75,64 +86,72 @@ pub(super) fn compare(name: &str, report: &mut Report) {
 }
 
 struct Deployment {
-    configuration: &'static str,
     store: Atoll,
     credentials: Option<Credentials>,
     archive: Option<String>,
+    keys: Zipfian,
+    loads: u64,
 }
 
 impl Deployment {
-    async fn measure(&self, options: &Options, report: &mut Report) -> Result<()> {
-        let (keys, servers) = (Zipfian::new(options.keys), self.store.servers());
-        self.archive_as("filled").await?;
-        let mut first = 0;
-        for workload in WORKLOADS {
-            let name = workload.name;
-            if !options.wants(name) {
-                continue;
-            }
-            for server in servers.chunks(1) {
-                until_idle(server).await;
-            }
-            let connect = |n: usize| {
-                self.store
-                    .connect_client(n % NODES, self.credentials.clone())
-            };
-            let mut clients = try_join_all((0..CLIENTS).map(connect)).await?;
-            let load = drive(
-                &mut clients,
-                Length::Time(options.seconds),
-                async |to: &mut Http, n: u64| {
-                    perform(to, workload.operation(&keys, first + n)).await
-                },
-            );
-            let halfway = async {
-                tokio::time::sleep(options.seconds / 2).await;
-                for mut node in self.store.connections(NODES).await? {
-                    node.get("/metrics").await?;
-                }
-                self.archive_as(&format!("during-{name}")).await
-            };
-
-            let before = cpu_seconds(servers);
-            let (mut spent, ()) = try_join(Box::pin(cost(&self.store, load)), halfway).await?;
-            self.archive_as(&format!("after-{name}")).await?;
-            spent.cpu_seconds = cpu_seconds(servers) - before;
-            first += spent.requests();
-            for (unit, value) in [
-                (PER_CORE_SECOND, spent.per_core_second()),
-                (PER_SECOND, spent.per_second()),
-                (TAIL, percentile(&mut spent.latencies_ms, 99)),
-            ] {
-                report.add(&figure(name, self.configuration, unit), value);
-            }
+    async fn start(program: &Program, options: &Options, is_production: bool) -> Result<Self> {
+        let shape = Shape {
+            nodes: Some(NODES_PER_REGION),
+            tls: is_production,
+            ..Shape::USUAL
+        };
+        let store = Atoll::start(program, options, shape).await?;
+        fill(&store, options.keys).await?;
+        let (mut credentials, mut archive) = (None, None);
+        if is_production {
+            credentials = Some(require_authentication(&store).await?);
+            archive = Some(enable_backups(&store).await?);
         }
-        Ok(())
+        Ok(Self {
+            store,
+            credentials,
+            archive,
+            keys: Zipfian::new(options.keys),
+            loads: 0,
+        })
     }
 
-    async fn archive_as(&self, name: &str) -> Result<()> {
+    /// Leaves the store idle. The CPU time includes the flushes, compactions and archiving that follow the load.
+    async fn load(&mut self, workload: Workload, length: Duration) -> Result<Cost> {
+        self.loads += 1;
+        let (first, servers) = (self.loads * OPERATIONS_PER_LOAD, self.store.servers());
+        let connect = |n: usize| {
+            self.store
+                .connect_client(n % NODES, self.credentials.clone())
+        };
+        let mut clients = try_join_all((0..CLIENTS).map(connect)).await?;
+        let load = drive(
+            &mut clients,
+            Length::Time(length),
+            async |to: &mut Http, n: u64| {
+                perform(to, workload.operation(&self.keys, first + n)).await
+            },
+        );
+        let halfway = async {
+            tokio::time::sleep(length / 2).await;
+            for mut node in self.store.connections(NODES).await? {
+                node.get("/metrics").await?;
+            }
+            self.archive_as("during").await
+        };
+
+        let before = cpu_seconds(servers);
+        let (mut spent, ()) = try_join(Box::pin(cost(&self.store, load)), halfway).await?;
+        self.archive_as("after").await?;
+        join_all(servers.chunks(1).map(until_idle)).await;
+        spent.cpu_seconds = cpu_seconds(servers) - before;
+        Ok(spent)
+    }
+
+    async fn archive_as(&self, prefix: &str) -> Result<()> {
         if let Some(url) = &self.archive {
-            back_up(&mut self.store.connect(ARCHIVING_REGION).await?, url, name).await?;
+            let name = format!("{prefix}-{}", self.loads);
+            back_up(&mut self.store.connect(ARCHIVING_REGION).await?, url, &name).await?;
         }
         Ok(())
     }
