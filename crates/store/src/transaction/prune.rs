@@ -15,7 +15,7 @@ use atoll_core::content::Class;
 use atoll_core::entry::Scope;
 use atoll_core::slot::{HistoryEnd, Superseded};
 use atoll_core::state::{ReadState, SlotName};
-use atoll_core::{Dot, Entry, Slot, SlotWrite, VersionVector};
+use atoll_core::{Dot, Entry, Slot, SlotWrite, Timestamp, VersionVector};
 
 use super::Transaction;
 use super::slots::{self, Overwritten, UNPRUNED};
@@ -28,6 +28,8 @@ const LOOK_AT: usize = 4;
 const CLEARED_A_SCAN: usize = 256;
 /// Spilled writes that are read at once.
 const WRITES_A_SCAN: usize = 1024;
+/// Not earlier than any version.
+const NO_HISTORY: Timestamp = Timestamp(u64::MAX);
 
 /// What pruning has done to a slot.
 #[derive(Default)]
@@ -166,7 +168,7 @@ impl Transaction<'_> {
         }
         // Only a Register has values at its root, and it has nothing below them. That spares each swept key a scan.
         let is_register = at.path.is_root() && ends.iter().any(|end| end.class == Class::Value);
-        let mut has_below = is_register.then_some(false);
+        let mut oldest_below: Option<Timestamp> = is_register.then_some(NO_HISTORY);
         let rank = |v: &Superseded| v.as_partner().rank();
         while let Some(list) = oldest
             .iter_mut()
@@ -182,16 +184,15 @@ impl Transaction<'_> {
             }
             let is_last = |end: &HistoryEnd| end.class == version.class && end.last == version.dot;
             let looked_far_enough = ends.iter().any(is_last) || !list.is_empty();
-            let tell = match has_below {
-                _ if !version.may_have_cleared() => false,
-                Some(known) => known,
-                None => {
-                    let page = self.page_below(at, None)?;
-                    *has_below.insert(!page.slots.is_empty() || page.next.is_some())
+            if version.may_have_cleared() {
+                let since: Timestamp = match oldest_below {
+                    Some(known) => known,
+                    None => *oldest_below.insert(self.oldest_history_below(at)?),
+                };
+                // A write clears only earlier versions. Without this check, each key of a batch would decode the whole batch.
+                if since < version.time {
+                    self.tell_below(at, &version, stable)?;
                 }
-            };
-            if tell {
-                self.tell_below(at, &version, stable)?;
             }
             let slot = self.slots.get_mut().get_mut(&self.base, at)?;
             if inline.is_empty() {
@@ -238,6 +239,25 @@ impl Transaction<'_> {
         self.change_row(id, detected, Some(kept));
         self.spill_if_large()?;
         Ok(true)
+    }
+
+    /// A lower bound for the times of the superseded versions below a slot. Reads one page of slots, and no history record.
+    fn oldest_history_below(&self, at: &SlotName) -> Result<Timestamp, StoreError> {
+        let page = self.page_below(at, None)?;
+        if page.next.is_some() {
+            return Ok(Timestamp(0));
+        }
+        let mut oldest: Timestamp = NO_HISTORY;
+        for (_, slot) in page.slots {
+            if !slot.inline_history.is_empty() {
+                for past in inline_history::decode(&slot.inline_history)? {
+                    oldest = oldest.min(past.time);
+                }
+            } else if !slot.history.is_empty() {
+                return Ok(Timestamp(0));
+            }
+        }
+        Ok(oldest)
     }
 
     /// Tells the versions below a slot that a write which is about to be forgotten had cleared them.

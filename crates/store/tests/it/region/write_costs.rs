@@ -128,6 +128,34 @@ fn an_overwrite_needs_no_history_record() {
     assert_eq!(changes, [2 * KEYS, 0]);
 }
 
+#[test]
+fn a_patch_does_not_read_the_batch_that_created_its_document() {
+    let mut regions = Regions::announced(1);
+    regions.apply(
+        0,
+        Command::Level {
+            now: at(1),
+            level: Level::INLINE_HISTORY,
+        },
+    );
+    let keys: [&str; 3] = ["a", "b", "c"];
+    regions.write(
+        0,
+        1000,
+        &keys.map(|key| intent("d", key, put(r#"{"x":0,"y":0}"#))),
+    );
+    for (ms, fields) in [(2000, r#"{"x":1}"#), (3000, r#"{"y":1}"#)] {
+        regions.tell_stable(0);
+        for key in keys {
+            regions.write(0, ms, &[intent("d", key, patch(fields))]);
+        }
+    }
+    // The second patch of each key prunes the version that created the key.
+    let engine = replay(&regions, regions.commands[0].len() - keys.len());
+    assert_eq!(engine.changes(Family::Arrival), keys.len());
+    assert_eq!(engine.entries_read.load(Ordering::Relaxed), 0);
+}
+
 /// Returns an engine that has counted the last round, and the bytes by which that round grew the stored data.
 fn measure(level: Level, rounds: u64, write: Write) -> (Arc<Counting>, f64) {
     let mut regions = Regions::announced(1);
@@ -146,7 +174,14 @@ fn measure(level: Level, rounds: u64, write: Write) -> (Arc<Counting>, f64) {
     }
     let (unmeasured, bytes_before) = (regions.commands[0].len(), stored_bytes(&regions));
     play_round(&mut regions, rounds, write);
+    (
+        replay(&regions, unmeasured),
+        stored_bytes(&regions) - bytes_before,
+    )
+}
 
+/// Applies the first region's commands again. Changes and reads of entries are counted after the first `unmeasured` commands.
+fn replay(regions: &Regions, unmeasured: usize) -> Arc<Counting> {
     let engine = Arc::new(Counting::default());
     Region::form(&*engine, &identity(0)).unwrap();
     let mut region = Region::open(Arc::clone(&engine) as Arc<dyn Engine>)
@@ -155,12 +190,13 @@ fn measure(level: Level, rounds: u64, write: Write) -> (Arc<Counting>, f64) {
     for (position, command) in regions.commands[0].iter().enumerate() {
         if position == unmeasured {
             engine.committed.lock().unwrap().clear();
+            engine.entries_read.store(0, Ordering::Relaxed);
         }
         region
             .apply(std::slice::from_ref(command), Bytes::new())
             .unwrap();
     }
-    (engine, stored_bytes(&regions) - bytes_before)
+    engine
 }
 
 /// Writes every key once, and runs all cleanup.
