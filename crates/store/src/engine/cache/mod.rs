@@ -5,6 +5,7 @@
 
 mod doorkeeper;
 mod group;
+mod owned_key;
 mod table;
 #[cfg(test)]
 mod tests;
