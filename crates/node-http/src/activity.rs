@@ -30,6 +30,8 @@ pub struct Activity {
     /// When another node last said that it is still receiving a response.
     reading_ms: AtomicU64,
     is_http2: AtomicBool,
+    /// Set once another node has used the connection.
+    pub(crate) is_from_node: Arc<AtomicBool>,
     received_bytes: AtomicU64,
     /// Since when there is something to take of each answer that its client has not taken.
     offered_ms: Mutex<Vec<u64>>,
@@ -52,6 +54,7 @@ impl Activity {
             head_ms: AtomicU64::new(NO_HEAD),
             reading_ms: AtomicU64::new(0),
             is_http2: AtomicBool::new(false),
+            is_from_node: Arc::default(),
             received_bytes: AtomicU64::new(0),
             offered_ms: Mutex::default(),
         }
@@ -122,6 +125,11 @@ impl Activity {
 }
 
 impl UnderWay {
+    /// The client is a node, so its connection is never closed to free memory. A long transfer might otherwise never finish.
+    pub(crate) fn mark_as_node(&self) {
+        self.activity.is_from_node.store(true, Ordering::Relaxed);
+    }
+
     /// The client is still receiving an earlier response.
     pub(crate) fn still_reading(&self) {
         let now = self.activity.now_ms();

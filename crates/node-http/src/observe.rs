@@ -81,11 +81,13 @@ where
             let said = request.headers().get(progress::HEADER);
             let accepts_receipts = said.is_some_and(|said| said == progress::ACCEPTS_RECEIPTS);
             if let Some(under_way) = &under_way
-                && said.is_some_and(|said| said == progress::STILL_READING)
                 && refused.is_none()
                 && matter_of::<P>(&request).is_some()
             {
-                under_way.still_reading();
+                under_way.mark_as_node();
+                if said.is_some_and(|said| said == progress::STILL_READING) {
+                    under_way.still_reading();
+                }
             }
             let answer = among_nodes(self.answer(request, refused), under_way, accepts_receipts);
             return Within::new(None, Box::pin(answer));

@@ -227,7 +227,10 @@ impl Serving {
         } = guest;
         let activity = Arc::new(Activity::new());
         let watched = Watched {
-            stream: self.memory.reclaimable(stream),
+            stream: self
+                .memory
+                .reclaimable(stream)
+                .unless(Arc::clone(&activity.is_from_node)),
             activity: Arc::clone(&activity),
         };
         let service = Requests {

@@ -79,7 +79,9 @@ impl MemoryBudget {
         // A turn in the pool could belong to a later write, which waits for this one.
         self.0.committed_bytes.store(bytes, Relaxed);
         let committed = Committed(self.clone());
-        if !self.await_spare(bytes, command_bytes, COMMITTED_WAIT).await {
+        if !self.await_spare(bytes, command_bytes, COMMITTED_WAIT).await
+            && self.disconnecting_helps(bytes, command_bytes)
+        {
             tracing::warn!(
                 bytes,
                 "closing connections to free memory for a committed write"
@@ -89,6 +91,13 @@ impl MemoryBudget {
             self.await_spare(bytes, command_bytes, WAIT).await;
         }
         committed
+    }
+
+    /// Whether clients hold the missing memory, or more than the share of small requests.
+    fn disconnecting_helps(&self, bytes: usize, command_bytes: usize) -> bool {
+        let held: usize = self.reserved_bytes(Pool::Clients);
+        self.spare_bytes(command_bytes).saturating_add(held) >= self.awaited_bytes(bytes)
+            || held > self.plan().request_bytes_max() / 8
     }
 
     /// Whether the memory is free within `timeout`, or this node has already granted as much.

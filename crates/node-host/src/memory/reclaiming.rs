@@ -4,7 +4,8 @@
 
 use std::io;
 use std::pin::Pin;
-use std::sync::{MutexGuard, PoisonError};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, MutexGuard, PoisonError};
 use std::task::{Context, Poll, ready};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -18,6 +19,7 @@ pub struct Reclaimable<S> {
     stream: S,
     /// `None` once it has fired.
     signal: Option<WhenWoken<WaitForCancellationFutureOwned>>,
+    is_exempt: Option<Arc<AtomicBool>>,
 }
 
 impl MemoryBudget {
@@ -27,10 +29,11 @@ impl MemoryBudget {
         Reclaimable {
             stream,
             signal: Some(when_woken(token.cancelled_owned())),
+            is_exempt: None,
         }
     }
 
-    /// Fails the connections that exist now.
+    /// Fails the connections that exist now, unless they are exempt.
     pub fn disconnect_clients(&self) {
         let token: CancellationToken = std::mem::take(&mut *self.connections());
         token.cancel();
@@ -43,6 +46,13 @@ impl MemoryBudget {
 }
 
 impl<S: Unpin> Reclaimable<S> {
+    /// Exempts the connection once the flag is set.
+    #[must_use]
+    pub fn unless(mut self, is_exempt: Arc<AtomicBool>) -> Self {
+        self.is_exempt = Some(is_exempt);
+        self
+    }
+
     /// After one failure nothing is sent, or a client would be told that its interrupted upload is invalid.
     fn poll_stream<T>(
         &mut self,
@@ -51,7 +61,8 @@ impl<S: Unpin> Reclaimable<S> {
     ) -> Poll<io::Result<T>> {
         if let Some(signal) = &mut self.signal {
             let polled = poll(Pin::new(&mut self.stream), context);
-            if polled.is_ready() {
+            let is_exempt: Option<&AtomicBool> = self.is_exempt.as_deref();
+            if polled.is_ready() || is_exempt.is_some_and(|flag| flag.load(Ordering::Relaxed)) {
                 return polled;
             }
             ready!(Pin::new(signal).poll(context));

@@ -221,6 +221,19 @@ async fn a_committed_write_takes_the_memory_of_a_client_that_does_not_read() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn clients_stay_connected_if_the_memory_is_held_by_other_work() {
+    for pool in [Pool::Requests, Pool::Reads, Pool::Replication] {
+        let budget = limited(512);
+        let (_client, server) = duplex(1);
+        let mut server = budget.reclaimable(server);
+        let _response = budget.charge(Pool::Clients, MIB);
+        let _other_work = budget.charge(pool, 300 * MIB);
+        drop(budget.reserve_committed(200 * MIB, 10).await);
+        assert!(server.read_u8().now_or_never().is_none(), "{pool:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_leader_keeps_the_memory_of_a_write_whose_proposer_gives_up() {
     let budget = limited(512);
     let granted = budget.admit_to_apply(100 * MIB, 10).await.unwrap();

@@ -300,6 +300,31 @@ async fn disconnecting_clients_frees_the_memory_of_their_uploads() {
     store.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn disconnecting_clients_spares_other_nodes() {
+    let store = Store::start(|_| ()).await;
+    let get = |path: &str| -> Request<Empty<Bytes>> {
+        let request = Request::get(format!("http://a/internal/v1/{path}"));
+        request.body(Empty::new()).unwrap()
+    };
+    let (mut node, node_connection) = reads_nothing(&store).await;
+    let (mut client, client_connection) = reads_nothing(&store).await;
+    node.send_request(get("formation")).await.unwrap();
+    client.send_request(get("unknown")).await.unwrap();
+
+    store.running.node().host().memory.disconnect_clients();
+    until("the client is disconnected", async || {
+        client_connection.is_finished()
+    })
+    .await;
+    for _ in 0..3 {
+        let status: StatusCode = node.send_request(get("formation")).await.unwrap().status();
+        assert_eq!(status, StatusCode::OK);
+    }
+    node_connection.abort();
+    store.stop().await;
+}
+
 /// Caught: answers that nobody counted once their heads were sent. One connection could hold 512 of 16 MiB.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn answers_that_are_not_taken_hold_no_more_memory_than_they_may() {
