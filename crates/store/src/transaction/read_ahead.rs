@@ -24,6 +24,8 @@ const CREDIT_MAX: usize = 4 * SCAN_COST;
 pub(super) struct ReadAhead {
     window: Vec<(Vec<u8>, Bytes)>,
     credit: usize,
+    /// The last slot that was looked up with enough credit for a scan.
+    previous: Vec<u8>,
 }
 
 impl ReadAhead {
@@ -48,8 +50,8 @@ impl ReadAhead {
         let record: Option<Bytes> = look_up()?;
         // Many deleted records may follow an absent slot, and a scan would pass them all.
         if record.is_some() {
-            self.credit += 1;
-            if self.credit >= SCAN_COST {
+            self.credit = CREDIT_MAX.min(self.credit + 1);
+            if self.credit >= SCAN_COST && self.advance_to(key) {
                 self.credit -= SCAN_COST;
                 self.fill(source, key)?;
             }
@@ -59,6 +61,14 @@ impl ReadAhead {
 
     pub(super) fn discard(&mut self) {
         self.window.clear();
+    }
+
+    /// Whether the reader moves forward within one key. Otherwise a scan is useless, and may pass all that the reader has deleted.
+    fn advance_to(&mut self, key: &[u8]) -> bool {
+        let is_forward: bool =
+            self.previous.as_slice() < key && self.previous.starts_with(slot_key::key_part(key));
+        key.clone_into(&mut self.previous);
+        is_forward
     }
 
     /// Reads the next slots of the same key.
@@ -117,6 +127,16 @@ mod tests {
             assert_eq!(found, engine.get(Family::State, &wanted));
         }
         assert!(lookups < SLOTS / 3, "{lookups}");
+    }
+
+    #[test]
+    fn a_backward_reader_never_scans() {
+        let (engine, mut ahead) = (filled(), ReadAhead::default());
+        for wanted in (0..SLOTS).rev().map(key) {
+            let look_up = || engine.get(Family::State, &wanted);
+            ahead.get(&engine, &wanted, look_up).unwrap();
+            assert!(ahead.window.is_empty());
+        }
     }
 
     #[test]
