@@ -44,6 +44,7 @@ mod fields;
 mod generated;
 mod idempotency;
 mod indexing;
+mod log_head;
 mod members;
 mod minimum;
 mod mixed;
@@ -77,6 +78,7 @@ pub struct Region {
     deferred_deletes_min: usize,
     /// `false` only if no delete is deferred. It changes no result.
     may_have_deferred: bool,
+    log_head: log_head::LogHead,
 }
 
 /// A group being applied.
@@ -170,6 +172,7 @@ impl Region {
             bulk_deletes_min: BULK_DELETES_MIN,
             deferred_deletes_min: DEFERRED_DELETES_MIN,
             may_have_deferred,
+            log_head: log_head::LogHead::default(),
         }))
     }
 
@@ -333,6 +336,9 @@ impl Region {
         self.catalog = prepared.catalog;
         self.retained = prepared.retained;
         self.recovery = prepared.recovery;
+        if self.recovery.is_under_way() {
+            self.log_head = log_head::LogHead::default();
+        }
         Ok(prepared.group)
     }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use atoll_core::state::{ReadState, SlotName};
-use atoll_core::{Dot, Entry, Level, Timestamp, VersionVector, sweep, wire};
+use atoll_core::{Dot, Entry, Level, Timestamp, VersionVector, sweep};
 
 use super::{Outcome, Work};
 use crate::engine::Family;
@@ -103,30 +103,26 @@ impl Work<'_> {
         if last <= self.retained.dropped {
             return Ok(prefix);
         }
-        let (surplus, mut failed) = (self.next.log_bytes.saturating_sub(bytes_max), None);
-        log::read(self.read, 0, &mut |arrival| {
+        let surplus: u64 = self.next.log_bytes.saturating_sub(bytes_max);
+        let (head, first) = (&self.region.log_head, self.retained.dropped + 1);
+        head.read(self.read, first, &mut |arrival| {
             if arrival.index > last || (!old.covers(arrival.dot) && prefix.bytes >= surplus) {
                 return false;
             }
-            let Ok((time, returned)) =
-                wire::decode_stamp(&arrival.frame).map_err(|error| failed = Some(error))
-            else {
-                return false;
-            };
-            for dot in [arrival.dot].into_iter().chain(returned) {
+            for dot in [arrival.dot].into_iter().chain(arrival.returned) {
                 prefix.retained.gone.raise(dot);
                 prefix
                     .retained
                     .gone_times
-                    .raise(Dot::new(dot.replica, time.0));
+                    .raise(Dot::new(dot.replica, arrival.time.0));
             }
             prefix.retained.dropped = arrival.index;
-            prefix.bytes += arrival.frame.len() as u64;
+            prefix.bytes += arrival.frame_bytes;
             prefix.is_cut =
                 prefix.bytes >= BYTES_MAX || arrival.index - self.retained.dropped >= ENTRIES_MAX;
             !prefix.is_cut && arrival.index < last
         })?;
-        failed.map_or(Ok(prefix), |error| Err(error.into()))
+        Ok(prefix)
     }
 
     /// Looks at the slots that are due with the entries that are `leaving`. Answers with the key at which it had to stop.
