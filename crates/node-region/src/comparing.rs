@@ -249,6 +249,7 @@ impl Comparing {
             vector: bounds.vector,
             wants_records: false,
             wants_span: true,
+            discounts_of: Bytes::new(),
             stamps: self.rollback.stamps_for(&VersionVector::new()),
         };
         let answer: Answer = peer
@@ -287,6 +288,7 @@ impl Comparing {
             vector: mine.vector().into(),
             wants_records: false,
             wants_span: false,
+            discounts_of: Bytes::new(),
             stamps: self.rollback.stamps_for(mine.vector()),
         };
         let answer: Answer = peer
@@ -318,6 +320,7 @@ impl Comparing {
             vector,
             wants_records,
             wants_span,
+            discounts_of,
             stamps,
         } = question;
         let incarnation = self.raft.published.incarnation();
@@ -337,6 +340,10 @@ impl Comparing {
             ));
         }
         let read = self.timed(move |read| {
+            if !discounts_of.is_empty() {
+                let page: Records = Records::read_discounts(read, &discounts_of, range.from)?;
+                return Ok((page, Bytes::new()));
+            }
             if wants_span {
                 // The same slots can fill more chunks here.
                 let span = Span::read(read, &range.from, &range.to, 2 * SPAN_CHUNKS)?;

@@ -3,6 +3,8 @@
 //! Nodes that take writes are never at one vector. So one side's copy is brought to the other's vector in memory, by entries
 //! of the log. What is compared is a function of those entries: siblings and sums, not history or marks of conflicts.
 
+mod discounts;
+
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::ops::Bound;
@@ -53,9 +55,9 @@ pub struct Records {
     #[prost(message, required, tag = "3")]
     pub vector: pb::Vector,
     #[prost(bytes = "bytes", repeated, tag = "4")]
-    keys: Vec<Bytes>,
+    pub(crate) keys: Vec<Bytes>,
     #[prost(bytes = "bytes", repeated, tag = "5")]
-    values: Vec<Bytes>,
+    pub(crate) values: Vec<Bytes>,
 }
 
 /// Slots that are to be as the first copy of each difference had them at a vector.
@@ -67,6 +69,9 @@ pub struct Repair {
     /// In order of their slots.
     #[prost(message, repeated, tag = "2")]
     pub differences: Vec<Difference>,
+    /// If set, the command only stages this [page](Records::read_discounts) for a later repair. From level 10.
+    #[prost(message, optional, boxed, tag = "3")]
+    pub discounts: Option<Box<Records>>,
 }
 
 /// A range of slots at one vector, decoded.

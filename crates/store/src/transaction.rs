@@ -627,8 +627,11 @@ impl WriteState for Transaction<'_> {
 
     fn put_counter(&mut self, at: &SlotName, mut slot: Slot) -> Result<(), StoreError> {
         // Corrupt floors must not remove any record.
-        if !slot.is_damaged {
-            self.update_discounts(at, &mut slot.counter)?;
+        if slot.is_damaged {
+            self.stage_new_discounts(at, &mut slot.counter)?;
+        } else if !self.update_discounts(at, &mut slot.counter)? {
+            slot.is_damaged = true;
+            self.damage().check(&slot_key::encode(at), &slot)?;
         }
         self.put_slot(at, slot);
         Ok(())

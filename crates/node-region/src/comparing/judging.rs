@@ -1,7 +1,7 @@
 //! A leader gets suspect slots from all nodes of all regions, brings them to one vector, and has its own region repaired.
 //! Other regions that are wrong are told to look. [`atoll_replication::comparing`] has the rule.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -40,6 +40,8 @@ pub struct Judged {
     pub silent: Vec<ReplicaId>,
     /// Each with the regions that have another copy than the right one; none where no copy is known to be right.
     pub differences: Vec<(Difference, Vec<ReplicaId>)>,
+    /// For each slot whose right copy has its discounts in separate records: the nodes with that copy, and their regions.
+    discount_sources: BTreeMap<Bytes, Vec<(String, ReplicaId)>>,
 }
 
 /// What one node has.
@@ -105,7 +107,11 @@ impl Comparing {
         let (catalog, me) = (self.raft.catalog(), self.raft.replica());
         let members = super::with_data(&catalog);
         let mut answers = self
-            .ask_all(members.iter().map(|member| &member.region), &range)
+            .ask_all(
+                members.iter().map(|member| &member.region),
+                &range,
+                Bytes::new(),
+            )
             .await;
         let members: Vec<ReplicaId> = members.iter().map(|member| member.replica).collect();
         answers.retain(|answer| members.contains(&ReplicaId(answer.replica)));
@@ -139,12 +145,14 @@ impl Comparing {
         &self,
         regions: impl Iterator<Item = &RegionName>,
         range: &Range,
+        discounts_of: Bytes,
     ) -> Vec<Answer> {
         let question = Question {
             range: range.clone(),
             vector: (&*self.raft.vector()).into(),
             wants_records: true,
             wants_span: false,
+            discounts_of,
             stamps: self.rollback.stamps_for(&VersionVector::new()),
         };
         let addresses = |region: &RegionName| match *region == self.raft.identity.region {
@@ -202,12 +210,15 @@ impl Comparing {
         );
         for (difference, wrong) in &judged.differences {
             others.extend(wrong.iter().filter(|region| **region != me));
-            if wrong.contains(&me) {
-                &mut repaired
-            } else {
-                &mut open
+            let mut can_repair: bool = wrong.contains(&me);
+            if can_repair && let Some(sources) = judged.discount_sources.get(&difference.slot) {
+                let staged = Box::pin(self.stage_discounts(&difference.slot, sources)).await;
+                if let Err(why) = staged {
+                    tracing::warn!(%why, "cannot copy the duplicate increments of a counter; its repair is postponed");
+                    can_repair = false;
+                }
             }
-            .push(difference.clone());
+            if can_repair { &mut repaired } else { &mut open }.push(difference.clone());
         }
         let is_new = |one: &&Difference| !self.found().open.contains_key(&one.slot);
         for difference in repaired.iter().chain(open.iter().filter(is_new)) {
@@ -229,6 +240,7 @@ impl Comparing {
                 .step(Upkeep::Repair(Repair {
                     vector: vector.into(),
                     differences: repaired,
+                    discounts: None,
                 }))
                 .await?;
             self.count_repaired().await;
@@ -257,6 +269,64 @@ impl Comparing {
             .await;
         }
         Ok(())
+    }
+
+    /// Gives all nodes of this region the discounts that the repair of a slot needs, one page at a time.
+    async fn stage_discounts(
+        &self,
+        of: &Bytes,
+        sources: &[(String, ReplicaId)],
+    ) -> Result<(), String> {
+        let mut problem = String::new();
+        for source in sources {
+            match self.stage_from(of, source).await {
+                Ok(()) => return Ok(()),
+                Err(why) => problem = why,
+            }
+        }
+        Err(problem)
+    }
+
+    async fn stage_from(&self, of: &Bytes, source: &(String, ReplicaId)) -> Result<(), String> {
+        let mut range = Range {
+            from: Bytes::new(),
+            to: compare::END,
+        };
+        while range.from < range.to {
+            let page: Records = self.fetch_discounts(of.clone(), &range, source).await?;
+            // The page omits what the source's resets have covered.
+            self.reach_vector(page.vector.clone()).await?;
+            range.from.clone_from(&page.to);
+            let staging = Repair {
+                discounts: Some(Box::new(page)),
+                ..Repair::default()
+            };
+            self.raft.step(Upkeep::Repair(staging)).await?;
+        }
+        Ok(())
+    }
+
+    async fn fetch_discounts(
+        &self,
+        of: Bytes,
+        range: &Range,
+        source: &(String, ReplicaId),
+    ) -> Result<Records, String> {
+        let (node, replica): (&String, ReplicaId) = (&source.0, source.1);
+        if replica == self.raft.replica() && *node == self.raft.me.name {
+            let from: Bytes = range.from.clone();
+            let (page, _) = self
+                .timed(move |read| Records::read_discounts(read, &of, from))
+                .await?;
+            return Ok(page);
+        }
+        let region: Option<RegionName> = self.raft.catalog().regions.name(replica).cloned();
+        let answers: Vec<Answer> = self.ask_all(region.iter(), range, of).await;
+        answers
+            .into_iter()
+            .find(|answer| answer.node == *node && answer.replica == replica.0)
+            .map(|answer| answer.records)
+            .ok_or_else(|| format!("node {node} is unreachable, or its records are corrupt"))
     }
 
     /// One that does not hear it comes to these slots by itself.
@@ -320,6 +390,7 @@ fn weigh(witnesses: &[Witness], members: &[ReplicaId], now_ms: u64) -> Judged {
             .filter(|member| witnesses.iter().all(|witness| witness.region != *member))
             .collect(),
         differences: Vec::new(),
+        discount_sources: BTreeMap::new(),
     };
     let (keys, empty, mut bytes): (BTreeSet<&Bytes>, _, _) = (
         witnesses
@@ -341,6 +412,9 @@ fn weigh(witnesses: &[Witness], members: &[ReplicaId], now_ms: u64) -> Judged {
             .collect();
         if let Some((copies, wrong)) = weigh_slot(witnesses, &slots, members) {
             bytes += copies.iter().map(|copy| copy.record.len()).sum::<usize>();
+            if let Some(sources) = discount_sources(witnesses, &slots, &copies) {
+                judged.discount_sources.insert(key.clone(), sources);
+            }
             judged.differences.push((
                 Difference {
                     slot: key.clone(),
@@ -352,6 +426,26 @@ fn weigh(witnesses: &[Witness], members: &[ReplicaId], now_ms: u64) -> Judged {
         }
     }
     judged
+}
+
+/// The nodes with the right copy, if that copy has only the totals of its discounts.
+fn discount_sources(
+    witnesses: &[Witness],
+    slots: &[&Slot],
+    copies: &[SlotCopy],
+) -> Option<Vec<(String, ReplicaId)>> {
+    let copy: &SlotCopy = copies.iter().find(|copy| copy.is_right)?;
+    let right: Slot = slot::decode(copy.record.clone()).ok()?;
+    if right.counter.discounts.external.is_empty() {
+        return None;
+    }
+    let (record, mut sources) = (compare::canonical(&right), Vec::new());
+    for (witness, held) in witnesses.iter().zip(slots) {
+        if compare::canonical(held) == record {
+            sources.push((witness.node.clone(), witness.region));
+        }
+    }
+    Some(sources)
 }
 
 /// The distinct copies, the right one first, and the regions that have another; `None` when all agree.

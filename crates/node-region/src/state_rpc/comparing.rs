@@ -25,6 +25,9 @@ pub struct Question {
     /// Requests the digest of a [`Span`](atoll_store::compare::Span), which is empty if a slot is corrupt.
     #[prost(bool, tag = "5")]
     pub(crate) wants_span: bool,
+    /// Unless empty, requests the [discounts](Records::read_discounts) of this slot, from the start of the range. From level 10.
+    #[prost(bytes = "bytes", tag = "6")]
+    pub(crate) discounts_of: Bytes,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -139,6 +139,7 @@ impl Upkeep {
             Upkeep::Drop { .. } | Upkeep::ClearDropped => Level::DROPS,
             Upkeep::ContinueDeletes => Level::BULK_DELETES,
             Upkeep::Vote { .. } | Upkeep::Propose { .. } | Upkeep::Decide { .. } => Level::MAJORITY,
+            Upkeep::Repair(repair) if repair.discounts.is_some() => Level::RETRIES,
             Upkeep::Expire { .. } | Upkeep::Repair(_) | Upkeep::Restore { .. } => Level::SEVENTH,
             Upkeep::StopAwaiting { .. }
             | Upkeep::Anew {

@@ -1,6 +1,7 @@
 //! The discounts of counters that have too many for their slot. Family `meta`, within the section of idempotency keys. From level 10.
 //!
-//! `once/d/` · slot key · 0x00 0x00 · replica id (8) · sequence (8) · index (4) → the discount
+//! - `once/d/` · slot key · 0x00 0x00 · replica id (8) · sequence (8) · index (4) → the discount · CRC32C (4)
+//! - `once/s/` · such a key → the same, staged for the repair of its slot
 
 use atoll_core::counter::{Discount, Position};
 use atoll_core::state::SlotName;
@@ -11,6 +12,12 @@ use super::{BadRecord, slot_key};
 
 const KIND: &str = "discount";
 const PREFIX: &[u8] = b"once/d/";
+const STAGED: &[u8] = b"once/s/";
+
+/// The staged counterpart of a key or prefix.
+pub(crate) fn staged(key: &[u8]) -> Vec<u8> {
+    [STAGED, key].concat()
+}
 
 pub(crate) fn collection_prefix(collection: &CollectionName) -> Vec<u8> {
     [PREFIX, &slot_key::collection_prefix(collection)[..]].concat()
@@ -37,11 +44,18 @@ pub(crate) fn key(at: &SlotName, origin: ReplicaId, position: Position) -> Vec<u
 }
 
 pub(crate) fn encode(discount: &Discount) -> Vec<u8> {
-    super::encode(&discount_to_pb(discount))
+    let mut record: Vec<u8> = super::encode(&discount_to_pb(discount));
+    let sum: u32 = crc32c::crc32c(&record);
+    record.extend_from_slice(&sum.to_le_bytes());
+    record
 }
 
-pub(crate) fn decode(bytes: Vec<u8>) -> Result<Discount, BadRecord> {
-    let message: DiscountPb = super::decode(KIND, bytes.into())?;
+pub(crate) fn decode(record: &[u8]) -> Result<Discount, BadRecord> {
+    let (checked, sum) = record.split_last_chunk::<4>().ok_or(BadRecord::Checksum)?;
+    if crc32c::crc32c(checked) != u32::from_le_bytes(*sum) {
+        return Err(BadRecord::Checksum);
+    }
+    let message: DiscountPb = super::decode(KIND, checked.to_vec().into())?;
     discount_from_pb(&message)
 }
 
@@ -68,7 +82,10 @@ mod tests {
             )),
             "6f6e63652f642f63006b00010000000000000000000100000000000000020000\n0003"
         );
-        assert_eq!(hex(&encode(&discount)), "01090100000000000000100218032008");
-        assert_eq!(decode(encode(&discount)), Ok(discount));
+        assert_eq!(
+            hex(&encode(&discount)),
+            "010901000000000000001002180320084b0ac401"
+        );
+        assert_eq!(decode(&encode(&discount)), Ok(discount));
     }
 }

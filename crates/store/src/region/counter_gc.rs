@@ -1,4 +1,4 @@
-//! Decides when deleted counters are [collected](atoll_core::counter::gc), and finds those that earlier levels have left.
+//! Decides when deleted counters are [collected](atoll_core::counter::gc), and converts the counters that earlier levels have left.
 
 use std::sync::Arc;
 
@@ -69,6 +69,12 @@ impl Work<'_> {
                     self.tx.set_due(&at, Some(arrival))?;
                     has_queued = true;
                 }
+            } else if stored.counter.discounts.len() > self.tx.inline_discounts_max() {
+                // A region that received them after the level change has already moved them, and the ETag shows their place.
+                let at: SlotName = slot_key::decode(&key)?;
+                let found: Slot = self.tx.slot(&at)?;
+                self.tx.put_counter(&at, found)?;
+                has_queued = true;
             }
         }
         let retained = Arc::make_mut(&mut self.retained);

@@ -157,7 +157,9 @@ impl Work<'_> {
         (catalog.indexes).retain(|one| one.collection != *name || declared.contains_key(name));
         self.tx.clear_slots(name)?;
         self.tx.clear_resolved(name)?;
-        self.tx.clear_records(discounts::collection_prefix(name));
+        let duplicates: Vec<u8> = discounts::collection_prefix(name);
+        self.tx.clear_few_or_many(discounts::staged(&duplicates))?;
+        self.tx.clear_records(duplicates);
         self.tx.clear_records(revisions::prefix(name));
         self.tx.clear_records(numbers::key(name, ""));
         self.forget_remade(name);

@@ -8,10 +8,18 @@ use super::fields::Writer;
 use crate::compare::{self, Repair};
 use crate::engine::Family;
 use crate::error::StoreError;
-use crate::records::{difference, slot, slot_key};
+use crate::records::{difference, discounts, slot, slot_key};
 
 impl Work<'_> {
     pub(super) fn repair(&mut self, repair: &Repair) -> Result<(), StoreError> {
+        if let Some(page) = &repair.discounts {
+            if !self.recovery.is_under_way() {
+                for (key, record) in page.keys.iter().zip(&page.values) {
+                    self.tx.stage_discount(key, record.to_vec());
+                }
+            }
+            return Ok(());
+        }
         let vector = VersionVector::try_from(repair.vector.clone())?;
         let is_in_reach =
             self.next.vector.covers_all(&vector) && vector.covers_all(&self.retained.gone);
@@ -56,7 +64,11 @@ impl Work<'_> {
                 }
                 continue;
             };
-            let stored = self.tx.slot(&at)?;
+            let mut stored: Slot = self.tx.slot(&at)?;
+            if stored.is_damaged && self.tx.moves_discounts {
+                // Those that the right copy may lack are staged.
+                stored.counter.discounts.clear();
+            }
             if compare::canonical(&stored) != compare::canonical(&right) {
                 let mut repaired: Slot = mended(stored, right);
                 self.tx.recount_discounts(&at, &mut repaired.counter)?;
@@ -65,6 +77,12 @@ impl Work<'_> {
                 self.tx.slot(&at)?;
                 self.tx.put_slot(&at, repaired);
                 self.reindex(&watched, self.next.time, Writer::Store)?;
+            }
+        }
+        for one in &repair.differences {
+            if let Ok(at) = slot_key::decode(&one.slot) {
+                self.tx
+                    .clear_few_or_many(discounts::staged(&discounts::slot_prefix(&at)))?;
             }
         }
         self.after_repair()?;

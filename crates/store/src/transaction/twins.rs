@@ -336,7 +336,12 @@ impl TwinState for Transaction<'_> {
     fn external_discounts(&self, at: &SlotName, dot: Dot) -> Result<Vec<Discount>, StoreError> {
         let mut all = Vec::<Discount>::new();
         for (_, record) in self.first_records(&discounts::entry_prefix(at, dot), usize::MAX)? {
-            all.push(discounts::decode(record)?);
+            match discounts::decode(&record) {
+                Ok(discount) => all.push(discount),
+                // The addition is retracted again, which changes nothing.
+                Err(_) if self.slots.borrow().damage.is_tolerated => {}
+                Err(error) => return Err(error.into()),
+            }
         }
         Ok(all)
     }

@@ -121,6 +121,7 @@ fn an_element_that_a_repair_brings_back_counts_once() {
     regions.apply(
         1,
         Command::Upkeep(Upkeep::Repair(Repair {
+            discounts: None,
             vector,
             differences,
         })),

@@ -40,6 +40,7 @@ fn routine_repairs_do_not_displace_the_last_copy_of_a_value() {
             regions.apply(
                 0,
                 Command::Upkeep(Upkeep::Repair(Repair {
+                    discounts: None,
                     vector,
                     differences,
                 })),
@@ -79,6 +80,7 @@ fn other_regions_learn_of_a_repair_only_if_a_wrong_copy_was_readable() {
             is_right,
         });
         let repair = Repair {
+            discounts: None,
             vector: regions.applied(0).into(),
             differences: vec![Difference {
                 slot: slot_key::key_prefix(&name("r"), &key("k")).into(),

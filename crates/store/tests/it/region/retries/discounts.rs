@@ -1,15 +1,17 @@
 //! A counter's slot stays small however many increments two regions apply, and the place of its discounts changes no result.
 
+use atoll_core::counter::Discount;
 use atoll_core::intent::{Action, Intent};
-use atoll_core::{Slot, view};
+use atoll_core::{Level, Slot, view};
 use atoll_dice::Dice;
-use atoll_store::compare::Repair;
+use atoll_store::compare::{self, Records, Repair};
 use atoll_store::engine::{Batch, Family};
 use atoll_store::records::difference::{Difference, SlotCopy};
 use atoll_store::records::{slot, slot_key};
 use atoll_store::{Command, Upkeep, query};
+use bytes::Bytes;
 
-use super::super::commands::{intent, key, name, ops};
+use super::super::commands::{at, intent, key, name, ops};
 use super::super::engines::{Kind, everything};
 use super::super::recovery::{ALL, come_back};
 use super::super::regions::Regions;
@@ -81,35 +83,118 @@ fn a_rejoining_region_copies_the_records_and_its_delete_removes_them() {
 
 #[test]
 fn a_repair_counts_the_duplicates_from_before_and_after_the_corruption() {
+    for before in [10_usize, 254, 300] {
+        for is_judged_early in [false, true] {
+            let mut regions = store(2);
+            duplicate(&mut regions, "a", before);
+            converge(&mut regions);
+            duplicate(&mut regions, "b", 5);
+            let early: Vec<Repair> = repairs(&regions);
+            overwrite(
+                &regions,
+                &Slot {
+                    is_damaged: true,
+                    ..Slot::default()
+                },
+            );
+            regions.settle();
+            let steps: Vec<Repair> = if is_judged_early {
+                early
+            } else {
+                repairs(&regions)
+            };
+            assert_repairs_to(&mut regions, steps, before + 5);
+        }
+    }
+}
+
+#[test]
+fn a_repair_ignores_the_discounts_of_a_corrupt_slot() {
     let mut regions = store(2);
-    duplicate(&mut regions, "a", 300);
+    duplicate(&mut regions, "a", 3);
     converge(&mut regions);
-    duplicate(&mut regions, "b", 5);
-    let (vector, right) = (regions.applied(1).clone(), root(&regions, 1));
-    let (place, mut batch) = (slot_key::key_prefix(&name("c"), &key("k")), Batch::new());
-    let corrupt = Slot {
-        is_damaged: true,
-        ..Slot::default()
-    };
-    batch.put(Family::State, &place, &slot::encode_checked(&corrupt));
-    regions.seats[0].engine().commit(&batch).unwrap();
+    let mut corrupt: Slot = root(&regions, 0);
+    let mut invented: Discount = *corrupt.counter.discounts.iter().next().unwrap();
+    invented.position.index += 64;
+    corrupt.counter.discount(invented);
+    corrupt.is_damaged = true;
+    overwrite(&regions, &corrupt);
+    let steps: Vec<Repair> = repairs(&regions);
+    assert_repairs_to(&mut regions, steps, 3);
+}
+
+#[test]
+fn a_repair_copies_lost_records_in_pages_and_leaves_a_healthy_node_unchanged() {
+    for is_lost in [false, true] {
+        let mut regions = store(2);
+        for id in ["a", "b", "c"] {
+            duplicate(&mut regions, id, 700);
+        }
+        converge(&mut regions);
+        if is_lost {
+            let mut batch = Batch::new();
+            batch.delete_range(Family::Meta, b"once/d/", b"once/d0");
+            regions.seats[0].engine().commit(&batch).unwrap();
+            assert!(!can_serve(&regions));
+            overwrite(&regions, &Slot::default());
+        }
+        let steps: Vec<Repair> = repairs(&regions);
+        assert_eq!(steps.len(), 3);
+        assert_repairs_to(&mut regions, steps, 2100);
+    }
+}
+
+#[test]
+fn a_reset_that_needs_a_corrupt_record_marks_the_slot_for_repair() {
+    for later in [0_usize, 300] {
+        let mut regions = store(3);
+        duplicate(&mut regions, "a", 300);
+        converge(&mut regions);
+        regions.write(2, 2, &on("c", Action::Delete));
+        if later > 0 {
+            duplicate(&mut regions, "b", later);
+            regions.deliver(1, 0, ALL);
+        }
+        let (_, place, record) = everything(&**regions.seats[0].engine())
+            .into_iter()
+            .find(|(_, key, _)| key.starts_with(b"once/d/"))
+            .unwrap();
+        let (mut corrupt, mut batch) = (record.to_vec(), Batch::new());
+        // The amount precedes the checksum.
+        corrupt[record.len() - 5] ^= 4;
+        batch.put(Family::Meta, &place, &corrupt);
+        regions.seats[0].engine().commit(&batch).unwrap();
+        assert!(!can_serve(&regions));
+        regions.settle();
+        let found = query::slots(&**regions.seats[0].engine(), &name("c"), &key("k"));
+        assert_eq!(found.is_err(), later > 0);
+        regions.write(1, 3, &on("c", ops(r#"{"increment":7}"#)));
+        regions.settle();
+        let steps: Vec<Repair> = repairs(&regions);
+        assert_repairs_to(&mut regions, steps, later + 7);
+    }
+}
+
+#[test]
+fn duplicates_that_cross_the_level_change_get_one_etag_without_a_write() {
+    let mut regions = Regions::announced(2);
+    let raise = |level: Level| Command::Level { now: at(1), level };
+    regions.apply(0, raise(Level::NINTH));
     regions.settle();
-    let repair = Repair {
-        vector: (&vector).into(),
-        differences: vec![Difference {
-            slot: place.into(),
-            found_ms: 0,
-            copies: vec![SlotCopy {
-                nodes: Vec::new(),
-                record: slot::encode_checked(&right).into(),
-                is_right: true,
-            }],
-        }],
-    };
-    regions.apply(0, Command::Upkeep(Upkeep::Repair(repair)));
-    converge(&mut regions);
-    assert_eq!(read(&regions, 0, "c"), "305");
-    assert_eq!(records(&regions, 0), 305);
+    duplicate(&mut regions, "a", 300);
+    regions.deliver(0, 1, ALL);
+    regions.apply(0, raise(Level::RETRIES));
+    regions.settle();
+    assert_eq!([records(&regions, 0), records(&regions, 1)], [300, 0]);
+    for place in 0..2 {
+        let vector = regions.applied(place).clone();
+        regions.apply(place, Command::Stable { vector });
+        regions.truncate(place);
+        assert_eq!(read(&regions, place, "c"), "300");
+        assert_eq!(records(&regions, place), 300);
+        regions.check_follower(place, Kind::Memory);
+    }
+    assert_eq!(fingerprint(&regions, 0), fingerprint(&regions, 1));
 }
 
 #[test]
@@ -150,6 +235,66 @@ fn separate_records_give_the_same_counters_as_inline_discounts() {
         converge(&mut external);
     }
     assert!(has_moved);
+}
+
+fn root_key() -> Vec<u8> {
+    slot_key::key_prefix(&name("c"), &key("k"))
+}
+
+/// Replaces the counter's slot in the first region.
+fn overwrite(regions: &Regions, wrong: &Slot) {
+    let mut batch = Batch::new();
+    batch.put(Family::State, &root_key(), &slot::encode_checked(wrong));
+    regions.seats[0].engine().commit(&batch).unwrap();
+}
+
+/// Whether the first region could be the source of a repair.
+fn can_serve(regions: &Regions) -> bool {
+    Records::read_discounts(&**regions.seats[0].engine(), &root_key(), Bytes::new()).is_ok()
+}
+
+/// What a leader proposes if the second region has the right copy.
+fn repairs(regions: &Regions) -> Vec<Repair> {
+    let (right, end): (Slot, Bytes) = (root(regions, 1), compare::END);
+    let (mut steps, mut from) = (Vec::<Repair>::new(), Bytes::new());
+    while !right.counter.discounts.external.is_empty() && from < end {
+        let page: Records =
+            Records::read_discounts(&**regions.seats[1].engine(), &root_key(), from.clone())
+                .unwrap();
+        assert!(page.to > from);
+        from.clone_from(&page.to);
+        steps.push(Repair {
+            discounts: Some(Box::new(page)),
+            ..Repair::default()
+        });
+    }
+    steps.push(Repair {
+        vector: regions.applied(1).into(),
+        differences: vec![Difference {
+            slot: root_key().into(),
+            found_ms: 0,
+            copies: vec![SlotCopy {
+                nodes: Vec::new(),
+                record: slot::encode_checked(&right).into(),
+                is_right: true,
+            }],
+        }],
+        discounts: None,
+    });
+    steps
+}
+
+fn assert_repairs_to(regions: &mut Regions, steps: Vec<Repair>, value: usize) {
+    for step in steps {
+        let command = Command::Upkeep(Upkeep::Repair(step));
+        regions.apply(0, Command::decode(&command.encode()).unwrap());
+    }
+    converge(regions);
+    assert_eq!(read(regions, 0, "c"), value.to_string());
+    assert_eq!(records(regions, 0), records(regions, 1));
+    assert_eq!(fingerprint(regions, 0), fingerprint(regions, 1));
+    let all = everything(&**regions.seats[0].engine());
+    assert!(!all.iter().any(|(_, key, _)| key.starts_with(b"once/s/")));
 }
 
 /// Sends one batch of increments to both regions.
