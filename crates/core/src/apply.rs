@@ -304,7 +304,6 @@ impl EntryWrite<'_> {
     }
 
     /// Changes the slots below `at` in which this write has seen a version, with one page in memory. `page` is the first.
-    /// The values that stay count as work, because the next such write reads them again.
     fn change_below<S: WriteState>(
         &self,
         state: &mut S,
@@ -318,11 +317,8 @@ impl EntryWrite<'_> {
                 if slot.siblings.iter().any(|v| self.has_seen(v.dot)) {
                     let below = self.operation.slot(&path);
                     change(state, &below, &mut slot)?;
-                    state.spend(slot.held_bytes());
                     state.put_slot(&below, slot);
                     state.release_memory()?;
-                } else {
-                    state.spend(slot.held_bytes());
                 }
             }
             let Some(after) = page.next else {

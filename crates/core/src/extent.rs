@@ -5,12 +5,10 @@
 //! log for good, too large for links and for the memory of every node that applies it.
 
 mod removals;
-mod rereads;
 
 use std::cell::Cell;
 
 pub(crate) use self::removals::Removals;
-pub use self::rereads::Rereads;
 use crate::content::Content;
 use crate::counter::Fraction;
 use crate::entry::{Entry, Merging, Operation, SlotWrite};
@@ -49,19 +47,12 @@ pub(crate) fn write_work(operation: &Operation, slots: usize) -> usize {
     slots * (WRITE_WORK + operation.key.as_bytes().len())
 }
 
-/// What a scan reads to pass a slot.
-pub(crate) fn scan_bytes(path: &Path, slot: &Slot) -> usize {
-    READ_WORK + path.as_bytes().len() + slot.held_bytes()
-}
-
 /// What the intents of one entry have come to so far.
 #[derive(Debug, Default)]
 pub struct Extent {
     bytes: Cell<usize>,
     slots_read: Cell<usize>,
     work: Cell<usize>,
-    /// What the current operation has read. Unlike `work`, it includes lookups, and excludes the scans that a summary saves.
-    fetched_bytes: Cell<usize>,
     pub(crate) summaries: Summaries,
 }
 
@@ -78,12 +69,6 @@ impl Extent {
     /// Counts the values of a slot that a scan has read.
     pub(crate) fn load(&self, slot: &Slot) {
         self.spend(slot.value_bytes());
-    }
-
-    /// Counts stored bytes for [`Rereads`].
-    pub(crate) fn fetch(&self, bytes: usize) {
-        self.fetched_bytes
-            .set(self.fetched_bytes.get().saturating_add(bytes));
     }
 
     /// Counts an operation.

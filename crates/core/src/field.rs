@@ -18,7 +18,7 @@ use crate::provenance::{Births, Keeps};
 use crate::rejection::Rejection;
 use crate::scalar::Scalar;
 use crate::slot::{Slot, Version};
-use crate::state::{ReadState, SlotName, WriteState};
+use crate::state::{ReadState, SlotName};
 use crate::types::{Parent, members};
 use crate::view::{self, Lens};
 use crate::writer::{Failure, Keyed};
@@ -307,11 +307,11 @@ pub fn stored<S: ReadState>(
     Ok(winner.and_then(|version| Some((scalar(version)?, version.clone()))))
 }
 
-/// The required fields that a stored document lacks. Their values count as work.
+/// The required fields that a stored document lacks.
 ///
 /// # Errors
 /// When the state cannot be read.
-pub fn lacking<'a, S: WriteState>(
+pub fn lacking<'a, S: ReadState>(
     state: &S,
     lens: &Lens<'a>,
     root: &SlotName,
@@ -319,7 +319,6 @@ pub fn lacking<'a, S: WriteState>(
     let mut lacking = Vec::new();
     for field in lens.spec.rules.fields.iter().filter(|one| one.is_required) {
         let slots = way_to(state, &root.at(field.path.clone()))?;
-        state.spend(slots.iter().map(|(_, slot)| slot.held_bytes()).sum());
         let is_null = |v: &Version| scalar(v).is_some_and(|value| value.json().is_null());
         if view::shows_object(lens, &slots[0].1)
             && winner(lens, &slots, &field.path).is_none_or(is_null)

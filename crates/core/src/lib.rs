@@ -20,6 +20,7 @@
 //! - [`types`]: one file a data type: what it takes, writes and answers
 //! - [`piece`]: slots that never conflict; [`revisions`]: CouchDB's databases, made of them
 
+pub mod abridged;
 pub mod agreement;
 mod allowance;
 pub mod apply;

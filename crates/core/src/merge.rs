@@ -94,10 +94,24 @@ pub fn add_ancestors<S: ReadState>(
             return Ok([write]);
         };
         let is_new = *creates && operation.context.is_none();
-        let slot = match is_new {
+        let mut slot = match is_new {
             true => Slot::default(),
             false => state.slot(&at).map_err(Failure::State)?,
         };
+        // An earlier version of this entry already keeps what the unseen ones would add.
+        let is_rewrite = slot.siblings.iter().any(|v| {
+            v.dot == entry.dot && (lens.merges_changes() || v.provenance.keeps.bytes() > 0)
+        });
+        for version in &mut slot.siblings {
+            let is_seen = version.dot == entry.dot || context.covers(version.dot);
+            let may_add =
+                lens.merges_changes() || version.lacks_ancestor(|dot| context.covers(dot));
+            if is_seen || (may_add && !is_rewrite) {
+                state.restore(&at, version).map_err(Failure::State)?;
+            } else if may_add {
+                version.provenance.keeps = Keeps::Nothing;
+            }
+        }
         let of_entry = slot.siblings.iter().find(|v| v.dot == entry.dot);
         *keeps = if !lens.merges_changes() {
             ancestors::keeps(&slot, &context, stable)

@@ -7,7 +7,7 @@ use crate::entry::{Entry, Operation, SlotWrite};
 use crate::ids::{CollectionName, Dot, Key};
 use crate::path::Path;
 use crate::provenance::Precedence;
-use crate::slot::{HistoryEnd, Partner, Slot, Superseded};
+use crate::slot::{HistoryEnd, Partner, Slot, Superseded, Version};
 use crate::version_vector::VersionVector;
 
 /// Fewer slots are not worth a call of [`WriteState::insert_in_bulk`].
@@ -105,6 +105,14 @@ pub trait ReadState {
     /// # Errors
     /// When the storage fails.
     fn slot(&self, at: &SlotName) -> Result<Slot, Self::Error>;
+
+    /// Makes a version of that slot whole, if it is [abridged](crate::abridged).
+    ///
+    /// # Errors
+    /// When the storage fails.
+    fn restore(&self, _at: &SlotName, _version: &mut Version) -> Result<(), Self::Error> {
+        Ok(())
+    }
 
     /// All slots strictly below that name's path, in path order. Only for paths with a few slots for each region.
     ///

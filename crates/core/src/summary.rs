@@ -1,12 +1,11 @@
 //! Remembers what conditions and PUTs need to know of a large key, so that a batch does not read the key again for each of them.
 //!
 //! Invariant: a summary gives the same result, and counts the same slots and work, as reading the key. It therefore needs no level.
-//! Only [`Rereads`](crate::extent::Rereads) counts what is really read, so from level 10 its limit depends on the constants below.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
-use crate::extent::{READ_WORK, scan_bytes};
+use crate::extent::READ_WORK;
 use crate::intent::PARTS_MAX;
 use crate::state::{ReadState, SlotName};
 use crate::writer::{Failure, Keyed};
@@ -35,10 +34,9 @@ struct Known {
 /// Of a key's root, and of some or all of its other slots.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Summary {
-    /// These three exclude the root, like the counts of a scan.
+    /// These two exclude the root, like the counts of a scan.
     slots: usize,
     value_bytes: usize,
-    pub(crate) scan_bytes: usize,
     /// The slots that alone make the key present.
     pub(crate) present_slots: usize,
     /// `None` once a write has changed it, because the hash cannot be updated in the middle.
@@ -48,7 +46,7 @@ pub(crate) struct Summary {
 impl Summary {
     /// Whether looking up a slot is faster than scanning past one.
     pub(crate) fn has_large_values(self) -> bool {
-        self.scan_bytes > self.slots * LOOKUP_BYTES
+        self.value_bytes > self.slots * LOOKUP_BYTES
     }
 }
 
@@ -169,7 +167,6 @@ impl<S: ReadState> Keyed<'_, S> {
         Ok(Some(Summary {
             slots: (whole.slots + after.slots).saturating_sub(before.slots),
             value_bytes: (whole.value_bytes + after.value_bytes).saturating_sub(before.value_bytes),
-            scan_bytes: (whole.scan_bytes + after.scan_bytes).saturating_sub(before.scan_bytes),
             present_slots: (whole.present_slots + after.present_slots)
                 .saturating_sub(before.present_slots),
             fingerprint: whole
@@ -187,7 +184,6 @@ impl<S: ReadState> Keyed<'_, S> {
         };
         self.each_in(parts, &mut |path, slot| {
             summary.slots += 1;
-            summary.scan_bytes += scan_bytes(&path, &slot);
             summary.value_bytes += slot.value_bytes();
             let one = [(path, slot)];
             summary.present_slots += usize::from(types::is_present(&self.lens, &one));
@@ -197,7 +193,7 @@ impl<S: ReadState> Keyed<'_, S> {
         Ok(summary)
     }
 
-    /// Visits each stored slot of these parts once, in path order, except the root. Counts no slots or work.
+    /// Visits each stored slot of these parts once, in path order, except the root. Counts nothing.
     fn each_in(
         &self,
         parts: &Parts,
@@ -209,17 +205,14 @@ impl<S: ReadState> Keyed<'_, S> {
                 continue;
             }
             if !path.is_root() {
-                let slot: Slot = self.slot(path)?;
+                let slot: Slot = self.state.slot(&self.name(path)).map_err(Failure::State)?;
                 if !slot.is_empty() {
                     visit(path.clone(), slot);
                 }
             }
             if includes_below {
                 self.state
-                    .each_below(&self.name(path), &mut |below, slot| {
-                        self.extent.fetch(scan_bytes(&below, &slot));
-                        visit(below, slot);
-                    })
+                    .each_below(&self.name(path), visit)
                     .map_err(Failure::State)?;
                 scanned = Some(path);
             }

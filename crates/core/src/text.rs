@@ -229,6 +229,13 @@ pub(crate) fn is_compaction(path: &Path, content: &Content) -> bool {
     piece::is_piece(content) && matches!(Kind::of(path), Some(Kind::Bundle | Kind::Whole))
 }
 
+/// The data of a piece, with only what an outline needs.
+pub(crate) fn without_update(content: &Content) -> Option<Bytes> {
+    let mut part: PartPb = piece::decode(content)?;
+    part.update = Bytes::new();
+    Some(part.encode_to_vec().into())
+}
+
 /// The updates in a compaction that `seen` lacks. Empty unless the compaction lists all of them.
 pub(crate) fn compacted_beyond(content: &Content, seen: &VersionVector) -> Vec<Dot> {
     piece::decode(content)

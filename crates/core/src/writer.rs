@@ -4,13 +4,14 @@ use std::cell::Cell;
 
 use crate::content::Content;
 use crate::entry::{Entry, SlotWrite};
-use crate::extent::{Extent, Removals, scan_bytes};
+use crate::extent::{Extent, Removals};
 use crate::ids::Dot;
 use crate::path::Path;
 use crate::provenance::{Births, Keeps};
 use crate::rejection::Rejection;
 use crate::slot::Slot;
 use crate::state::{ReadState, SlotName};
+use crate::types::mixed::Kind;
 use crate::version_vector::VersionVector;
 use crate::view::Lens;
 
@@ -70,9 +71,24 @@ impl<S: ReadState> Keyed<'_, S> {
 
     pub(crate) fn slot(&self, path: &Path) -> Result<Slot, Failure<S::Error>> {
         let at = self.name(path);
-        let slot: Slot = self.state.slot(&at).map_err(Failure::State)?;
-        self.extent.fetch(slot.held_bytes());
+        let mut slot: Slot = self.state.slot(&at).map_err(Failure::State)?;
+        // An append looks up a string in order to copy it.
+        if Kind::of(path) == Some(Kind::String) {
+            self.restore(path, &mut slot)?;
+        }
         Ok(slot)
+    }
+
+    /// Precedes any use of a slot's values, which may be [abridged](crate::abridged).
+    pub(crate) fn restore(&self, path: &Path, slot: &mut Slot) -> Result<(), Failure<S::Error>> {
+        for version in &mut slot.siblings {
+            if version.is_abridged() {
+                self.state
+                    .restore(&self.name(path), version)
+                    .map_err(Failure::State)?;
+            }
+        }
+        Ok(())
     }
 
     pub(crate) fn any_below(
@@ -95,7 +111,6 @@ impl<S: ReadState> Keyed<'_, S> {
             .state
             .each_below(&self.name(path), &mut |path, slot| {
                 self.extent.load(&slot);
-                self.extent.fetch(scan_bytes(&path, &slot));
                 visit(path, slot);
             })
             .map_err(Failure::State)?;

@@ -5,6 +5,7 @@
 //! is rolled back alone. What a command does depends on the commands before it and never on which of
 //! them share its group: nodes of one region group the same log differently.
 
+mod abridging;
 mod below;
 mod bulk;
 mod bulk_drop;
@@ -54,7 +55,7 @@ use atoll_core::state::{
     BULK_DELETES_MIN, ConflictId, LedgerRow, ReadState, Remove, SlotName, SlotPage, WriteState,
 };
 use atoll_core::types::mixed::hidden_increments;
-use atoll_core::{Dot, Entry, Path, Slot, Timestamp, VersionVector};
+use atoll_core::{Dot, Entry, Path, Slot, Timestamp, Version, VersionVector};
 
 pub(crate) use self::below::PAGE_BYTES;
 pub(crate) use self::deferred::DEFERRED_DELETES_MIN;
@@ -511,6 +512,10 @@ impl ReadState for Transaction<'_> {
             return self.slots.borrow_mut().peek(&self.base, at);
         }
         self.slots.borrow_mut().get(&self.base, at).cloned()
+    }
+
+    fn restore(&self, at: &SlotName, version: &mut Version) -> Result<(), StoreError> {
+        self.restore_whole(at, version)
     }
 
     fn below(&self, at: &SlotName) -> Result<Vec<(Path, Slot)>, StoreError> {

@@ -73,14 +73,17 @@ impl WriteCondition {
         let filter = self.filter(keyed.lens.spec)?;
         let root: Slot = keyed.slot(&Path::root())?;
         let (mut slots, mut bytes) = (Vec::<(Path, Slot)>::new(), 0_usize);
-        keyed.scan_fields(&root, filter.field_paths(), &mut |path, slot| {
-            if bytes <= FIELD_BYTES_MAX && filter.needs(&path) {
+        let mut restored: Result<(), Failure<S::Error>> = Ok(());
+        keyed.scan_fields(&root, filter.field_paths(), &mut |path, mut slot| {
+            if restored.is_ok() && bytes <= FIELD_BYTES_MAX && filter.needs(&path) {
+                restored = keyed.restore(&path, &mut slot);
                 bytes += 32
                     + path.as_bytes().len()
                     + slot.value_bytes().max(slot.held_bytes() / HELD_DIVISOR);
                 slots.push((path, slot));
             }
         })?;
+        restored?;
         slots.insert(0, (Path::root(), root));
         if bytes > FIELD_BYTES_MAX {
             let detail = format!(

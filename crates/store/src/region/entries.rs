@@ -4,13 +4,14 @@ use std::ops::ControlFlow;
 
 use bytes::Bytes;
 
+use atoll_core::abridged::RepeatedKeys;
 use atoll_core::apply::{self, Effects, EntryWrite};
 use std::sync::Arc;
 
 use atoll_core::counter::gc;
 use atoll_core::deleted_fields;
 use atoll_core::expand::Failure;
-use atoll_core::extent::{self, Extent, Rereads};
+use atoll_core::extent::{self, Extent};
 use atoll_core::field;
 use atoll_core::intent::{Intent, Refusal, Rejection};
 use atoll_core::merge::Origin;
@@ -155,9 +156,18 @@ impl Work<'_> {
                     .map(|intent| (&intent.collection, &intent.key)),
             )
             .map_err(Failure::State)?;
+        let repeated = RepeatedKeys::of(&entry, &intents, |name| {
+            self.catalog
+                .collections
+                .get(name)
+                .map(|spec| spec.data_type)
+        });
+        let mut is_abridged = false;
+        for root in repeated.scanned() {
+            is_abridged |= self.tx.abridge_key(root).map_err(Failure::State)?;
+        }
         entry.operations.reserve_exact(intents.len());
         let (mut index, extent) = (0, Extent::default());
-        let mut rereads = Rereads::default();
         let named = (request.idempotency.as_ref()).map(atoll_core::IdempotencyKey::bytes);
         for (place, intent) in intents.iter().enumerate() {
             let from = request.merged.partition_point(|one| one.intent < place);
@@ -167,14 +177,15 @@ impl Work<'_> {
                 merged: &request.merged[from..to],
                 request: named.as_deref(),
             };
-            let spent_before: usize = self.tx.spent.get();
             let originated =
                 self.originate(origin, request, intent, place, &mut index, &extent, output);
-            let apply_work: usize = self.tx.spent.get() - spent_before;
             self.spend(extent.take_work());
             let mut operation = originated.map_err(|failure| failure.of(place, intents.len()))?;
-            if entry.level >= Level::BOUNDED_COMMANDS {
-                rereads.count(&operation, &extent, apply_work)?;
+            if repeated.contains(&operation) {
+                is_abridged |= self
+                    .tx
+                    .abridge_written(&operation)
+                    .map_err(Failure::State)?;
             }
             if !operation.writes.is_empty() {
                 if self.tx.has_spilled() {
@@ -184,7 +195,10 @@ impl Work<'_> {
             }
         }
         allowance.check(entry.settling_bytes())?;
-        let is_rewritten = entry.settle();
+        let is_rewritten = entry.settle() || is_abridged;
+        if is_abridged {
+            repeated.keep_last_drops(&mut entry);
+        }
         if is_rewritten {
             self.roll_back_draft().map_err(Failure::State)?;
             apply::apply(&mut self.tx, &entry).map_err(Failure::State)?;

@@ -8,10 +8,11 @@ use std::borrow::Cow;
 use serde_json::Value as Json;
 
 use super::lineage::{self, Parent, births_of, members};
+use crate::abridged::is_same;
 use crate::collection::{Policy, UpdateDelete};
 use crate::content::{Content, Value};
 use crate::entry::SlotWrite;
-use crate::extent::{Extent, Removals, scan_bytes};
+use crate::extent::{Extent, Removals};
 use crate::level::Level;
 use crate::path::{Path, read_segment};
 use crate::provenance::{Births, Keeps};
@@ -22,13 +23,10 @@ use crate::types::parse::{Fields, json_content};
 use crate::view;
 use crate::writer::{Failure, Keyed, Writes};
 
-/// The bytes of slots that a PUT keeps in memory, for each element of the bulk threshold. All nodes have the same threshold.
+/// The bytes of slots that a PUT keeps in memory, for each element of the bulk threshold. No result depends on them.
 const KEPT_BYTES_PER_ELEMENT: usize = 8 << 10;
 /// About the memory of a decoded slot, beside its path and values.
 const SLOT_BYTES: usize = 512;
-
-/// Each enclosing object may scan a slot. So many levels count as one scan, since most slots are not in the deepest object.
-const LEVELS_PER_SCAN: usize = 4;
 
 type Slots = Vec<(Path, Slot)>;
 
@@ -57,11 +55,6 @@ pub(super) fn put<S: ReadState>(keyed: &Keyed<'_, S>, fields: &Fields) -> Writes
         Loaded::Nothing => {}
     }
     edit.seeks = summary.is_some_and(Summary::has_large_values);
-    if let Some(whole) = summary.filter(|_| !edit.seeks) {
-        keyed
-            .extent
-            .fetch(whole.scan_bytes * depth_of(fields).div_ceil(LEVELS_PER_SCAN));
-    }
     (edit.is_put, edit.stores_null) = (true, true);
     edit.object(&edit.field(Path::root(), None)?, fields)?;
     keyed.removals.set(edit.removals);
@@ -221,9 +214,6 @@ impl<'a, S: ReadState> Edit<'a, S> {
         let (guarded, seeks) = (keyed.lens.spec.guarded_field(), self.seeks);
         let mut remove_among = |slots: &[(Path, Slot)]| -> Result<(), Failure<S::Error>> {
             for (field, slot) in left_out(slots, path, wanted) {
-                if seeks {
-                    keyed.extent.fetch(scan_bytes(field, slot));
-                }
                 let start = self.writes.len();
                 self.remove(&Field {
                     path: field.clone(),
@@ -322,7 +312,8 @@ impl<'a, S: ReadState> Edit<'a, S> {
             return Ok(field.versions().next().is_some() && self.saw_replaced(field, value)?);
         }
         let winner = view::choose_among(&self.keyed.lens, self.seen(field)).winner;
-        Ok(winner.is_some_and(|v| matches!(&v.content, Content::Value(shown) if shown == value)))
+        Ok(winner
+            .is_some_and(|v| matches!(&v.content, Content::Value(shown) if is_same(shown, value))))
     }
 
     /// The same of a field that one write has changed since the writer read it. Only what a lone version has replaced is
@@ -417,12 +408,6 @@ fn load_if_small<S: ReadState>(keyed: &Keyed<'_, S>) -> Result<Loaded, Failure<S
     } else {
         Loaded::Nothing
     })
-}
-
-/// The levels of nested objects, including this one.
-fn depth_of(fields: &Fields) -> usize {
-    let inner = fields.values().filter_map(Json::as_object);
-    1 + inner.map(depth_of).max().unwrap_or(0)
 }
 
 /// A path behind all slots of the object's field that contains `slot`. Otherwise, each enclosing object would read those again.

@@ -117,7 +117,6 @@ fn stored_kind<S: ReadState>(keyed: &Keyed<'_, S>) -> Result<Option<Kind>, Failu
             .map_err(Failure::State)?;
         for (path, slot) in &page.slots {
             keyed.extent.read(1)?;
-            keyed.extent.fetch(slot.held_bytes());
             if let Some(kind) = Kind::of(path).filter(|_| element::is_live(slot)) {
                 keyed.extent.read(PAGE_SLOTS)?;
                 return Ok(Some(kind.shown()));

@@ -1,15 +1,15 @@
-//! A batch cannot read the values that it leaves in place without limit.
+//! A batch with an old context does not read the values that it leaves in place again for each operation.
 
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 
 use atoll_core::expiry::Expiry;
-use atoll_core::field::Field;
-use atoll_core::intent::{Action, Intent, Rejection};
+use atoll_core::intent::{Action, Intent};
+use atoll_core::selector::WriteCondition;
 use atoll_core::text::Change;
-use atoll_core::{DataType, Level, Path, Policy, UpdateDelete, VersionVector};
-use atoll_store::{Command, Outcome};
+use atoll_core::{DataType, Level, Policy, SlotWrite, UpdateDelete, VersionVector, wire};
+use atoll_store::Command;
 
 use super::commands::{
     all_types, at, configure, having_seen, intent, ops, patch, put, request, spec,
@@ -19,12 +19,10 @@ use super::regions::Regions;
 use super::rereads::replayed;
 use super::shown::shown;
 
-const VALUE_BYTES: usize = 500_000;
-/// Reading one value in each round exceeds the limit.
-const ROUNDS: usize = 2500;
+const VALUE_BYTES: usize = 40_000;
 
 #[test]
-fn repeated_puts_and_deletes_are_limited() {
+fn repeating_puts_and_deletes_reads_no_value_again() {
     let update = Change::Update(Bytes::from(vec![1_u8; VALUE_BYTES]));
     let cases: [(&str, Action, Action); 7] = [
         ("r", put(&large("@")), put("1")),
@@ -56,61 +54,88 @@ fn repeated_puts_and_deletes_are_limited() {
         ("p", update.action(), Action::Delete),
     ];
     for (collection, newer, change) in cases {
-        check_is_limited(
-            newer,
-            &[Action::Delete, change].map(|action| intent(collection, "k", action)),
+        let mut regions = declared();
+        let old: VersionVector = regions.applied(0).clone();
+        regions.write(0, 1, &[intent(collection, "k", newer)]);
+        let round = [Action::Delete, change]
+            .map(|action| having_seen(old.clone(), intent(collection, "k", action)));
+        let [few, many] = [8_usize, 40].map(|rounds| {
+            let (now, requests) = (at(2), vec![request(&repeated(&round, rounds))]);
+            bytes_read(&regions, Command::Write { now, requests })
+        });
+        assert!(
+            few > VALUE_BYTES && many < few + VALUE_BYTES,
+            "{collection}: {few} {many}"
         );
+
+        assert!(regions.write(0, 2, &repeated(&round, 40)).is_some());
+        check_converges(&mut regions);
     }
 }
 
 #[test]
-fn repeated_touches_appends_and_patches_are_limited() {
-    check_is_limited(put(&large("@")), &[intent("r", "k", put("1")), touch("r")]);
-    check_is_limited(
-        put(&large(r#"{"string":@}"#)),
-        &[
-            put(r#"{"string":"1"}"#),
-            patch(r#"{"append":{"string":"x"}}"#),
-        ]
-        .map(|action| intent("cache", "k", action)),
-    );
-    check_is_limited(
-        put(&large(r#"{"a":{"b":@,"c":@}}"#)),
-        &[r#"{"a":1}"#, r#"{"a":{}}"#].map(|text| intent("d", "k", patch(text))),
-    );
+fn operations_that_need_stored_values_get_them_whole() {
+    let document = large(r#"{"a":@,"b":@}"#);
+    let conditional = Intent {
+        condition: Some(Box::new(WriteCondition {
+            selector: Bytes::from(r#"{"a": {"$gt": "v"}}"#),
+            merged: Vec::new(),
+        })),
+        ..intent("d", "k", patch(r#"{"b":1}"#))
+    };
+    let append = intent("cache", "k", patch(r#"{"append":{"string":"x"}}"#));
+    let same = intent("d", "k", put(&document));
+    for (created, round) in [
+        (put(&document), same),
+        (put(&document), conditional),
+        (put(&large("@")), touch("r")),
+        (put(&large(r#"{"string":@}"#)), append),
+    ] {
+        // The context lacks only a write to another key, so it must change no slot write.
+        let [abridged, whole] = [true, false].map(|has_context| {
+            let mut regions = declared();
+            regions.write(
+                0,
+                1,
+                &[intent(round.collection.as_str(), "k", created.clone())],
+            );
+            let one = Intent {
+                context: has_context.then(|| regions.applied(0).clone()),
+                ..round.clone()
+            };
+            regions.write(0, 2, &[intent("r", "other", put("1"))]);
+            assert!(regions.write(0, 3, &repeated(&[one], 10)).is_some());
+            let writes: Vec<SlotWrite> = last_writes(&regions);
+            check_converges(&mut regions);
+            writes
+        });
+        assert!(abridged == whole, "{}", round.collection);
+    }
 }
 
 #[test]
-fn repeated_checks_of_a_large_required_field_are_limited() {
-    check_is_limited(
-        put(&large(r#"{"a":@}"#)),
-        &[intent("required", "k", patch(r#"{"n":1}"#))],
-    );
-}
-
-#[test]
-fn operations_that_skip_the_large_values_are_not_limited() {
+fn repeated_deletes_name_a_newer_list_element_once() {
     let mut regions = declared();
+    let delete = having_seen(
+        regions.applied(0).clone(),
+        intent("cache", "k", Action::Delete),
+    );
     regions.write(
         0,
         1,
-        &[intent("m", "k", ops(&large(r#"{"put":{"a":@,"b":@}}"#)))],
+        &[intent("cache", "k", put(&large(r#"{"list":[@,@]}"#)))],
     );
-    let round = [
-        touch("m"),
-        intent("m", "k", ops(r#"{"increment":{"n":1}}"#)),
-    ];
-    assert!(regions.write(0, 2, &repeated(&round, ROUNDS)).is_some());
-}
-
-#[test]
-fn level_nine_has_no_limit() {
-    let mut regions = regions_with(1, Level::NINTH, UpdateDelete::UpdateWins);
-    let specs = all_types(&Policy::LastWriterWins, UpdateDelete::UpdateWins);
-    regions.apply(0, configure(specs));
-    let delete = having_seen(regions.applied(0).clone(), intent("r", "k", Action::Delete));
-    regions.write(0, 1, &[intent("r", "k", put(&large("@")))]);
-    assert_eq!(regions.write(0, 2, &repeated(&[delete], ROUNDS)), None);
+    let before = shown(&**regions.seats[0].engine()).slots;
+    regions.write(0, 2, &repeated(&[delete], 20));
+    let writes: Vec<SlotWrite> = last_writes(&regions);
+    assert_eq!(
+        writes
+            .iter()
+            .filter(|write| !write.path().is_root())
+            .count(),
+        2
+    );
+    assert!(shown(&**regions.seats[0].engine()).slots == before);
 }
 
 #[test]
@@ -152,19 +177,6 @@ fn declared() -> Regions {
             UpdateDelete::UpdateWins,
         ));
     }
-    let mut required = spec(
-        "required",
-        DataType::Document,
-        Policy::LastWriterWins,
-        UpdateDelete::UpdateWins,
-    );
-    required.rules.fields.push(Field {
-        path: Path::from_pointer("/a").unwrap(),
-        is_required: true,
-        is_enforced: true,
-        ..Field::default()
-    });
-    specs.push(required);
     for place in 0..2 {
         regions.apply(place, configure(specs.clone()));
     }
@@ -196,37 +208,16 @@ fn bytes_read(regions: &Regions, command: Command) -> usize {
     engine.slot_bytes_read.load(Ordering::Relaxed)
 }
 
-/// Repeats a `round` that has not seen the `newer` write. Many rounds are rejected without a trace, and a few succeed.
-fn check_is_limited(newer: Action, round: &[Intent]) {
-    let mut regions = declared();
-    let collection: &str = round[0].collection.as_str();
-    let old: VersionVector = regions.applied(0).clone();
-    let stale = Vec::from_iter(
-        round
-            .iter()
-            .map(|one| having_seen(old.clone(), one.clone())),
-    );
-    regions.write(0, 1, &[intent(collection, "k", newer)]);
-    let before = shown(&**regions.seats[0].engine()).slots;
-
-    let (now, requests) = (at(2), vec![request(&repeated(&stale, ROUNDS))]);
-    let outcome: Outcome = regions
-        .apply(0, Command::Write { now, requests })
-        .outcomes
-        .remove(0);
-    let Outcome::Written(written) = &outcome else {
-        panic!("{outcome:?}");
-    };
-    assert!(
-        matches!(&written[0], Err(Rejection::TooLarge(problem)) if problem.contains("repeated operations")),
-        "{collection}: {outcome:?}"
-    );
-    assert!(shown(&**regions.seats[0].engine()).slots == before);
-
-    assert!(regions.write(0, 3, &repeated(&stale, 20)).is_some());
-    check_converges(&mut regions);
+fn last_writes(regions: &Regions) -> Vec<SlotWrite> {
+    let entry = wire::decode_entry(regions.written.last().unwrap()).unwrap();
+    entry
+        .operations
+        .iter()
+        .flat_map(|one| one.writes.iter().cloned())
+        .collect()
 }
 
+/// The second region abridges nothing, so this also shows that the first has kept no digest.
 fn check_converges(regions: &mut Regions) {
     regions.settle();
     let [origin, other] = [0_usize, 1].map(|place| shown(&**regions.seats[place].engine()));
