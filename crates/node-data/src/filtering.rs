@@ -14,6 +14,7 @@ use atoll_core::view::Lens;
 use atoll_core::{CollectionName, Key, VersionVector, merge, types};
 use atoll_node_host::memory::Pool;
 use atoll_store::engine::Read;
+use atoll_store::footprint;
 use atoll_store::lookup::{self, Lookup};
 use atoll_store::query::{self, PageBounds, Slots};
 use atoll_store::scan::Scan;
@@ -91,12 +92,15 @@ impl Data {
             )))
         };
         let measure = move |_: &Lens<'_>, keys: Vec<(Key, Slots)>, filtered: Filtered| {
-            let held: usize = keys.iter().map(|(_, slots)| query::size_of(slots)).sum();
+            let held: usize = keys
+                .iter()
+                .map(|(_, slots)| 3 * query::size_of(slots) + footprint::overhead_bytes(slots))
+                .sum();
             let parsed = keys
                 .iter()
                 .map(|(_, slots)| measuring.memory_bytes(slots))
                 .max();
-            (keys, filtered, [3 * held, parsed.unwrap_or(0)])
+            (keys, filtered, [held, parsed.unwrap_or(0)])
         };
         let page = self.page(collection.clone(), SCANNED_KEYS_MAX, true, read, measure);
         let ((mut keys, filtered, bytes), vector) = Box::pin(page).await?;

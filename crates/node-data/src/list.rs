@@ -8,7 +8,7 @@ use atoll_core::view::Lens;
 use atoll_core::{CollectionName, Key, Path, VersionVector};
 use atoll_store::engine::Read;
 use atoll_store::lookup::{self, Lookup};
-use atoll_store::query::{self, PageBounds, Slots};
+use atoll_store::query::{PageBounds, Slots};
 use atoll_store::records::index::Index;
 use atoll_store::{StoreError, kinds};
 
@@ -177,8 +177,7 @@ impl Data {
             return self.read_items(limit, read, |page| show(page?)).await;
         }
         let ((mut keys, next), vector) = self.read_items(limit, read, |page| page).await?;
-        let _memory =
-            self.hold_loaded(keys.iter().map(|(_, slots)| query::size_of(slots)).sum())?;
+        let _memory = self.hold_slots(keys.iter().map(|(_, slots)| slots))?;
         for (key, slots) in &mut keys {
             Box::pin(self.merge(&view, key, slots)).await?;
         }

@@ -74,6 +74,7 @@ impl Data {
             let name = root.clone();
             let read = move |read: &dyn Read| query::slots(read, &name.collection, &name.key);
             let (slots, applied) = self.read_items(1, read, Ok).await?;
+            let _memory = self.hold_slots([&slots])?;
             for (path, slot) in slots.iter().filter(|(path, _)| !lens.spec.indexes(path)) {
                 let Some(seen) = merge::seen(slot, intent.context.as_ref().unwrap_or(&applied))
                 else {
@@ -114,6 +115,8 @@ impl Data {
             let read = move |read: &dyn Read| query::slots(read, &name.collection, &name.key);
             let (mut slots, _) = self.read_items(1, read, Ok).await?;
             slots.retain(|(path, _)| filter.needs(path));
+            slots.shrink_to_fit();
+            let _memory = self.hold_slots([&slots])?;
             for contest in merge::contests(&lens, &slots) {
                 let field = &slots[contest.slot];
                 let at = root.at(field.0.clone());

@@ -11,8 +11,9 @@ use bytes::Bytes;
 
 use atoll_core::VersionVector;
 use atoll_node_host::memory::{MemoryError, Pool, Reservation};
-use atoll_store::StoreError;
 use atoll_store::engine::{Direction, EngineError, Family, Read, Visit};
+use atoll_store::query::{self, Slots};
+use atoll_store::{StoreError, footprint};
 
 use super::{Data, DataError};
 
@@ -30,7 +31,7 @@ const RESPONSE_BYTES: usize = 48 << 20;
 const JOB_ATTEMPTS: usize = 60;
 const JOB_PAUSE: Duration = Duration::from_secs(1);
 
-/// How much of what a read has loaded stays in memory.
+/// How much of what a read has scanned stays in memory. Whole keys always count in full, by their [`footprint`].
 #[derive(Clone, Copy)]
 pub(crate) enum Retains {
     /// The result of the current scan, which is unbounded, and one response's worth of earlier results.
@@ -56,6 +57,16 @@ impl Data {
     pub(crate) fn hold_loaded(&self, bytes: usize) -> Result<Reservation, DataError> {
         let counted = (2 * bytes).saturating_sub(STEP_BYTES);
         Ok(self.memory().admit_now(Pool::Clients, counted)?)
+    }
+
+    /// [`Data::hold_loaded`] for keys.
+    pub(crate) fn hold_slots<'a>(
+        &self,
+        keys: impl IntoIterator<Item = &'a Slots>,
+    ) -> Result<Reservation, DataError> {
+        // The overhead has no rendered form.
+        let bytes = |slots: &Slots| query::size_of(slots) + footprint::overhead_bytes(slots) / 2;
+        self.hold_loaded(keys.into_iter().map(bytes).sum())
     }
 
     /// What `show` makes of the result of `read` on one snapshot. Both run off the threads that serve requests.
@@ -152,8 +163,26 @@ struct Usage {
     retains: Retains,
     may_borrow: bool,
     total_bytes: usize,
+    /// See [`Read::keep_memory`].
+    kept_bytes: usize,
     /// Why the reservation could not grow, and to how many bytes. The read's own result is void then.
     shortage: Option<(MemoryError, usize)>,
+}
+
+impl Usage {
+    fn grow_to(&mut self, bytes: usize) -> Result<(), EngineError> {
+        let wanted = bytes / STEP_BYTES * STEP_BYTES;
+        if self.shortage.is_none() && wanted > self.reservation.bytes() {
+            let resized = self
+                .reservation
+                .resize_within_limit(wanted, self.may_borrow);
+            self.shortage = resized.err().map(|error| (error, wanted));
+        }
+        match self.shortage {
+            None => Ok(()),
+            Some(_) => Err(EngineError::OverBudget),
+        }
+    }
 }
 
 impl Meter {
@@ -163,6 +192,7 @@ impl Meter {
             retains,
             may_borrow,
             total_bytes: 0,
+            kept_bytes: 0,
             shortage: None,
         }))
     }
@@ -179,17 +209,8 @@ impl Meter {
     fn charge(&self, more_bytes: usize, current_bytes: usize) -> Result<(), EngineError> {
         let mut usage = self.usage();
         usage.total_bytes += more_bytes;
-        let wanted =
-            usage.retains.bytes(current_bytes, usage.total_bytes) / STEP_BYTES * STEP_BYTES;
-        if usage.shortage.is_none() && wanted > usage.reservation.bytes() {
-            let may_borrow = usage.may_borrow;
-            let resized = usage.reservation.resize_within_limit(wanted, may_borrow);
-            usage.shortage = resized.err().map(|error| (error, wanted));
-        }
-        match usage.shortage {
-            None => Ok(()),
-            Some(_) => Err(EngineError::OverBudget),
-        }
+        let bytes = usage.retains.bytes(current_bytes, usage.total_bytes);
+        usage.grow_to(bytes)
     }
 
     /// An index row can become an element of the response. Beyond one response, the read already excludes other large ones, and
@@ -228,7 +249,14 @@ impl Read for Metered<'_> {
     }
 
     fn reserve_memory(&self, bytes: usize) -> Result<(), EngineError> {
-        self.1.charge(0, bytes)
+        let mut usage = self.1.usage();
+        let total_bytes = usage.kept_bytes + bytes;
+        usage.grow_to(total_bytes)
+    }
+
+    fn keep_memory(&self, bytes: usize) -> Result<(), EngineError> {
+        self.1.usage().kept_bytes += bytes;
+        self.reserve_memory(0)
     }
 
     fn scan(
@@ -297,6 +325,18 @@ mod tests {
         let budget = MemoryBudget::new(Plan::new(None, Some(256 * MIB)));
         let meter = Meter::new(budget.empty(Pool::Reads), Retains::PAGE, false);
         assert!((1..1000).all(|scanned| meter.charge(MIB, scanned * MIB).is_ok()));
+    }
+
+    #[test]
+    fn a_paged_read_reserves_whole_keys_beside_those_that_it_keeps() {
+        let engine = MemoryEngine::default();
+        let budget = MemoryBudget::new(Plan::new(None, Some(256 * MIB)));
+        let meter = Meter::new(budget.empty(Pool::Reads), Retains::PAGE, false);
+        let read = Metered(&engine, &meter);
+        read.reserve_memory(100 * MIB).unwrap();
+        read.keep_memory(80 * MIB).unwrap();
+        assert_eq!(budget.reserved_bytes(Pool::Reads), 100 * MIB);
+        assert!(read.reserve_memory(100 * MIB).is_err());
     }
 
     #[test]

@@ -10,7 +10,7 @@ use atoll_store::engine::Read;
 use atoll_store::kinds;
 use atoll_store::query::{self, Slots};
 use atoll_store::records::slot_key;
-use atoll_store::{Catalog, StoreError};
+use atoll_store::{Catalog, StoreError, footprint};
 
 use super::{Data, DataError, Retains, lens};
 
@@ -106,7 +106,7 @@ impl Data {
             root.reveal();
         }
         let catalog = self.node().catalog();
-        let _memory = self.hold_loaded(query::size_of(&slots))?;
+        let _memory = self.hold_slots([&slots])?;
         let failure = self
             .merge(&lens(&catalog, &collection)?, &key, &mut slots)
             .await?;
@@ -179,13 +179,13 @@ impl Data {
             merges |= lens(&catalog, collection)?.spec.rules.merge.is_some();
         }
         if !merges {
-            return self.read_all(catalog, keys, bytes_max, show).await;
+            return self.read_all(catalog, keys, bytes_max, false, show).await;
         }
         let stored = |_: &Lens<'_>, _: &Key, slots: &Slots| (slots.clone(), query::size_of(slots));
         let (mut all, vector) = self
-            .read_all(Arc::clone(&catalog), keys.clone(), bytes_max, stored)
+            .read_all(Arc::clone(&catalog), keys.clone(), bytes_max, true, stored)
             .await?;
-        let _memory = self.hold_loaded(all.iter().map(query::size_of).sum())?;
+        let _memory = self.hold_slots(&all)?;
         for ((collection, key), slots) in keys.iter().zip(&mut all) {
             Box::pin(self.merge(&lens(&catalog, collection)?, key, slots)).await?;
         }
@@ -205,6 +205,7 @@ impl Data {
         catalog: Arc<Catalog>,
         keys: Vec<(CollectionName, Key)>,
         bytes_max: usize,
+        copies_slots: bool,
         show: impl Fn(&Lens<'_>, &Key, &Slots) -> (T, usize) + Send + 'static,
     ) -> Result<(Vec<T>, VersionVector), DataError> {
         let (count, data) = (keys.len(), self.clone());
@@ -220,6 +221,11 @@ impl Data {
                     return Ok(Err(DataError::Lagging));
                 }
                 data.hide_expired(&mut slots);
+                if copies_slots {
+                    let copy_bytes = footprint::overhead_bytes(&slots) + query::size_of(&slots);
+                    read.reserve_memory(2 * copy_bytes)?;
+                    read.keep_memory(copy_bytes)?;
+                }
                 let (item, size) = show(&lens, key, &slots);
                 bytes += size;
                 if bytes > bytes_max {

@@ -34,6 +34,7 @@ pub trait Kind {
             true => query::root(read, &lens.spec.name, key).map(Some),
             false => query::visible_slots(
                 &Visible::of_type(read, lens.spec.data_type)?,
+                lens.spec.data_type,
                 &lens.spec.name,
                 key,
                 bytes_max,

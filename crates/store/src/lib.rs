@@ -23,6 +23,7 @@ pub mod copy;
 pub mod damage;
 pub mod engine;
 mod error;
+pub mod footprint;
 pub mod format;
 pub mod kinds;
 pub mod ledger;

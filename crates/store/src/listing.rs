@@ -174,9 +174,12 @@ impl Keys {
                 if keys.bytes > BYTES_MAX
                     && let Some((collection, _, slots)) = keys.keys.last_mut()
                     && let Some(lens) = catalog.lens(collection)
-                    && lens.spec.data_type.has_plain_keys()
                 {
-                    summarize(&lens, selection.since, slots);
+                    if lens.spec.data_type.has_plain_keys() {
+                        summarize(&lens, selection.since, slots);
+                    } else if let Err(error) = read.reserve_memory(keys.bytes) {
+                        added = Err(StoreError::from(error));
+                    }
                 }
                 flow(added.is_ok() && keys.next.is_none())
             },

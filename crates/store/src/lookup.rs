@@ -11,6 +11,7 @@ use atoll_core::{Key, expiry};
 use self::readable::ReadableRows;
 use crate::engine::{Direction, Family, Read, flow};
 use crate::error::StoreError;
+use crate::footprint;
 use crate::query::{self, Slots};
 use crate::records::index::{self, Index};
 use crate::scan::Scan;
@@ -74,9 +75,10 @@ impl Lookup {
         index: &Index,
         scan: &Scan<'_>,
     ) -> Result<Matches, StoreError> {
-        let (mut keys, mut bytes) = (Vec::new(), 0);
-        let is_full = |found: usize, bytes: usize| {
+        let (mut keys, mut bytes, mut kept_bytes) = (Vec::new(), 0, 0_usize);
+        let is_full = |found: usize, bytes: usize, kept_bytes: usize| {
             found >= self.limit
+                || kept_bytes > footprint::PAGE_BYTES_MAX
                 || scan.is_exhausted()
                 || self.bytes_max.is_some_and(|max| bytes > max)
         };
@@ -85,7 +87,7 @@ impl Lookup {
             let mut rows = self.rows(read, lens, index, next.as_deref(), count + 1)?;
             next = if rows.len() > count { rows.pop() } else { None };
             for row in rows {
-                if is_full(keys.len(), bytes) {
+                if is_full(keys.len(), bytes, kept_bytes) {
                     return Ok(Matches {
                         keys,
                         next: Some(row),
@@ -102,10 +104,14 @@ impl Lookup {
                 expiry::hide(&mut slots, || self.now_ms);
                 let shown = index.field.shown(lens, &slots);
                 if scan.accepts(shown.iter().any(|shown| shown.as_bytes() == value), &slots) {
-                    keys.push((key, self.bytes_max.map(|_| slots).unwrap_or_default()));
+                    let kept: Slots = self.bytes_max.map(|_| slots).unwrap_or_default();
+                    let more_bytes = footprint::overhead_bytes(&kept) + 2 * query::size_of(&kept);
+                    read.keep_memory(more_bytes)?;
+                    kept_bytes += more_bytes;
+                    keys.push((key, kept));
                 }
             }
-            if next.is_none() || is_full(keys.len(), bytes) {
+            if next.is_none() || is_full(keys.len(), bytes, kept_bytes) {
                 return Ok(Matches { keys, next });
             }
             // With `under`, each fetch can read all of the caller's keys.

@@ -8,11 +8,12 @@ use atoll_core::content::Content;
 use atoll_core::lifetime::Outlived;
 use atoll_core::state::{ConflictId, LedgerRow, ReadState};
 use atoll_core::view::{self, Lens};
-use atoll_core::{CollectionName, Key, Path, Slot, Timestamp, expiry, types};
+use atoll_core::{CollectionName, DataType, Key, Path, Slot, Timestamp, expiry, types};
 
 use crate::catalog::Catalog;
 use crate::engine::{Direction, Family, Read, flow, prefix_end};
 use crate::error::StoreError;
+use crate::footprint::{self, Footprint};
 pub use crate::records::applied::read as applied;
 pub use crate::records::arrival::read as arrival_of;
 use crate::records::ledger_row::{self, KeptRow};
@@ -103,27 +104,48 @@ pub fn slots_within(
     key: &Key,
     bytes_max: usize,
 ) -> Result<Option<Slots>, StoreError> {
-    visible_slots(&Visible::new(read)?, collection, key, bytes_max)
+    // The type only determines the reserved memory, and Documents need the most for each slot.
+    visible_slots(
+        &Visible::new(read)?,
+        DataType::Document,
+        collection,
+        key,
+        bytes_max,
+    )
 }
 
 pub(crate) fn visible_slots(
     read: &Visible<'_>,
+    data_type: DataType,
     collection: &CollectionName,
     key: &Key,
     bytes_max: usize,
 ) -> Result<Option<Slots>, StoreError> {
     let prefix = slot_key::key_prefix(collection, key);
-    let Some(pairs) = slot::pairs(read, &prefix, bytes_max)? else {
-        return Ok(None);
+    let (mut slots, mut memory) = (Slots::new(), Footprint::default());
+    let mut load = |place: &[u8], value: &[u8]| -> Result<(), StoreError> {
+        let path = slot_key::decode_path(&place[prefix.len()..])?;
+        let slot = slot::decode(Bytes::copy_from_slice(value))?;
+        memory.add(data_type, &path, &slot, value);
+        read.reserve_memory(memory.bytes())?;
+        slots.push((path, slot));
+        Ok(())
     };
-    let mut slots = Vec::with_capacity(pairs.len());
-    for (key, bytes) in pairs {
-        slots.push((
-            slot_key::decode_path(&key[prefix.len()..])?,
-            slot::decode(bytes)?,
-        ));
-    }
-    Ok(Some(slots))
+    let (mut bytes, mut loaded) = (0_usize, Ok::<(), StoreError>(()));
+    read.scan_prefix(
+        Family::State,
+        &prefix,
+        Direction::Forward,
+        &mut |place, value| {
+            bytes += place.len() + value.len();
+            if bytes <= bytes_max {
+                loaded = load(place, value);
+            }
+            flow(bytes <= bytes_max && loaded.is_ok())
+        },
+    )?;
+    loaded?;
+    Ok((bytes <= bytes_max).then_some(slots))
 }
 
 /// Whether a key of a type with plain keys is present. Holds one slot at a time.
@@ -251,6 +273,7 @@ pub(crate) fn scan_page(
     }
 
     let mut paging = Paging {
+        read,
         lens,
         bounds,
         scan,
@@ -259,6 +282,8 @@ pub(crate) fn scan_page(
         bytes: 0,
         next: None,
         key_began_at: 0,
+        memory: Footprint::default(),
+        memory_of_done: Footprint::default(),
         skipped: None,
         uncertain: Vec::new(),
     };
@@ -305,6 +330,7 @@ pub(crate) fn scan_page(
 }
 
 struct Paging<'a> {
+    read: &'a dyn Read,
     lens: &'a Lens<'a>,
     bounds: &'a PageBounds,
     scan: &'a Scan<'a>,
@@ -314,6 +340,9 @@ struct Paging<'a> {
     next: Option<Key>,
     /// The value of `bytes` before the current key.
     key_began_at: usize,
+    /// Of `done` and `current`.
+    memory: Footprint,
+    memory_of_done: Footprint,
     /// A key that is known to be present, so that the scan can seek past its other slots.
     skipped: Option<Key>,
     /// The positions in `done` of keys whose one retained slot is outlived. Their other slots decide.
@@ -331,6 +360,9 @@ impl Paging<'_> {
                 || !self.lens.spec.data_type.has_plain_keys()
                 || path.is_root()
             {
+                self.memory
+                    .add(self.lens.spec.data_type, &path, &slot, value);
+                self.read.reserve_memory(self.memory.bytes())?;
                 slots.push((path, slot));
             } else if !types::is_present(self.lens, slots) {
                 slots.retain(|(path, _)| path.is_root());
@@ -354,13 +386,24 @@ impl Paging<'_> {
         if past_end || (!bytes.starts_with(prefix) && bytes > prefix) {
             return Ok(ControlFlow::Break(()));
         }
-        let full = self.done.len() >= *limit || self.bytes > *bytes_max || self.scan.is_exhausted();
+        let full = self.done.len() >= *limit
+            || self.bytes > *bytes_max
+            || self.memory_of_done.bytes() > footprint::PAGE_BYTES_MAX
+            || self.scan.is_exhausted();
         if full {
             self.next = Some(key);
             return Ok(ControlFlow::Break(()));
         }
         self.key_began_at = self.bytes;
         self.bytes += value.len();
+        self.memory = self.memory_of_done;
+        self.memory.start_key();
+        // `bytes_max` bounds the few slots that a listing of names keeps of a plain key.
+        if !self.bounds.names_only {
+            self.memory
+                .add(self.lens.spec.data_type, &path, &slot, value);
+            self.read.reserve_memory(self.memory.bytes())?;
+        }
         self.current = Some((key, vec![(path, slot)]));
         Ok(ControlFlow::Continue(()))
     }
@@ -385,6 +428,7 @@ impl Paging<'_> {
                 let position = self.done.len();
                 self.uncertain.extend(outlived.map(|part| (position, part)));
                 self.done.push((key, slots));
+                self.memory_of_done = self.memory;
             }
         }
     }

@@ -3,11 +3,12 @@
 use bytes::Bytes;
 
 use atoll_core::text::{Part, Text, Version};
-use atoll_core::{CollectionName, Key, Timestamp, piece};
+use atoll_core::{CollectionName, DataType, Key, Timestamp, piece};
 
 use crate::engine::Read;
 use crate::error::StoreError;
 use crate::query::{self, Slots};
+use crate::visible::Visible;
 
 /// One text, in one snapshot.
 pub struct Reader<'a> {
@@ -29,7 +30,14 @@ impl<'a> Reader<'a> {
         collection: &'a CollectionName,
         key: &Key,
     ) -> Result<Reader<'a>, StoreError> {
-        let slots = query::slots(read, collection, key)?;
+        let slots = query::visible_slots(
+            &Visible::new(read)?,
+            DataType::Text,
+            collection,
+            key,
+            usize::MAX,
+        )?
+        .unwrap_or_default();
         Ok(Reader {
             read,
             collection,

@@ -84,6 +84,14 @@ impl Read for Visible<'_> {
         self.read.get(family, key)
     }
 
+    fn reserve_memory(&self, bytes: usize) -> Result<(), EngineError> {
+        self.read.reserve_memory(bytes)
+    }
+
+    fn keep_memory(&self, bytes: usize) -> Result<(), EngineError> {
+        self.read.keep_memory(bytes)
+    }
+
     fn scan(
         &self,
         family: Family,

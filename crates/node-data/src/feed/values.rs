@@ -108,7 +108,7 @@ impl Group {
                 .0);
         }
         let (mut values, _) = data.read_items(items, read, Ok).await?;
-        let _memory = data.hold_loaded(values.slots.iter().map(query::size_of).sum())?;
+        let _memory = data.hold_slots(&values.slots)?;
         for (line, slots) in self.lines.iter().zip(&mut values.slots) {
             if let Some((lens, key)) = self.key_to_read(line) {
                 Box::pin(data.merge(&lens, key, slots)).await?;

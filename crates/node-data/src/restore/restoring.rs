@@ -13,6 +13,7 @@ use atoll_core::permission::Verb;
 use atoll_core::view::{self, Lens};
 use atoll_core::{CollectionName, DataType, Key, expiry};
 use atoll_store::engine::Read;
+use atoll_store::footprint::overhead_bytes;
 use atoll_store::query::{self, PageBounds, Slots};
 use atoll_store::{Catalog, StoreError, kinds, restore};
 
@@ -432,7 +433,12 @@ impl Restore {
 /// Until a page is written, its values are held as stored or rendered, and as intents.
 fn held_bytes(keys: &BTreeMap<Key, (Slots, Slots)>) -> usize {
     keys.values()
-        .map(|(old, live)| 2 * query::size_of(old) + query::size_of(live))
+        .map(|(old, live)| {
+            2 * query::size_of(old)
+                + query::size_of(live)
+                + overhead_bytes(old)
+                + overhead_bytes(live)
+        })
         .sum()
 }
 
@@ -449,10 +455,15 @@ fn page(
         regions: &region.catalog().regions,
         ..*lens
     };
-    let ((old, old_next), (new, new_next)) = (
-        kinds::page(&Metered(&**region.engine(), meter), &then, bounds)?,
-        kinds::page(&Metered(live, meter), lens, bounds)?,
-    );
+    let (old, old_next) = kinds::page(&Metered(&**region.engine(), meter), &then, bounds)?;
+    let metered = Metered(live, meter);
+    // A large key is read again after it has been written.
+    metered.keep_memory(
+        old.iter()
+            .map(|(_, slots)| 2 * overhead_bytes(slots) + query::size_of(slots))
+            .sum(),
+    )?;
+    let (new, new_next) = kinds::page(&metered, lens, bounds)?;
     let next = old_next.into_iter().chain(new_next).min();
     let mut keys: BTreeMap<Key, (Slots, Slots)> = old
         .into_iter()

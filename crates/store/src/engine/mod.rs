@@ -64,6 +64,14 @@ pub trait Read: Send + Sync {
         Ok(())
     }
 
+    /// Announces that the caller keeps this much more until the read ends, beside what it [reserves](Read::reserve_memory) later.
+    ///
+    /// # Errors
+    /// As [`Read::reserve_memory`].
+    fn keep_memory(&self, _bytes: usize) -> Result<(), EngineError> {
+        Ok(())
+    }
+
     /// Shows the pairs between `from` and `to` to `visit`, in key order or against it, until it breaks.
     ///
     /// `from` is always the lower end, also backward. One scan sees one instant. The slices live only

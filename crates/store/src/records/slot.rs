@@ -18,8 +18,6 @@ use atoll_core::{Dot, ReplicaId, Timestamp};
 
 use super::provenance::{self, DigestPb, ProvenancePb};
 use super::{BadRecord, damaged};
-use crate::engine::{Direction, Family, Read, flow};
-use crate::error::StoreError;
 
 const KIND: &str = "slot";
 
@@ -424,30 +422,6 @@ fn fraction_from_pb(bytes: &[u8]) -> Result<Fraction, BadRecord> {
 }
 
 /// Keys as stored, and what stands there.
-type Pairs = Vec<(Vec<u8>, Bytes)>;
-
-/// Keys of slots that begin with `prefix`, and what stands there, unless it takes more than so many bytes.
-pub(crate) fn pairs(
-    read: &dyn Read,
-    prefix: &[u8],
-    bytes_max: usize,
-) -> Result<Option<Pairs>, StoreError> {
-    let (mut found, mut bytes) = (Vec::new(), 0);
-    read.scan_prefix(
-        Family::State,
-        prefix,
-        Direction::Forward,
-        &mut |key, value| {
-            bytes += key.len() + value.len();
-            if bytes <= bytes_max {
-                found.push((key.to_vec(), Bytes::copy_from_slice(value)));
-            }
-            flow(bytes <= bytes_max)
-        },
-    )?;
-    Ok((bytes <= bytes_max).then_some(found))
-}
-
 #[derive(Clone, PartialEq, Message)]
 struct SlotPb {
     #[prost(message, repeated, tag = "1")]

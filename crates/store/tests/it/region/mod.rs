@@ -28,6 +28,7 @@ mod expired_deletes;
 mod expiry;
 mod grouping;
 mod grown_keys;
+mod grown_reads;
 mod history;
 mod hot_key;
 mod idempotency;

@@ -1,0 +1,127 @@
+//! Readers of a whole key reserve its decoded and rendered size.
+
+use std::ops::Bound;
+
+use bytes::Bytes;
+
+use atoll_core::intent::Action;
+use atoll_core::slot::Version;
+use atoll_core::{Level, Slot, UpdateDelete};
+use atoll_store::engine::{Direction, EngineError, Family, Read, Visit};
+use atoll_store::query::{PageBounds, Slots};
+use atoll_store::scan::Scan;
+use atoll_store::{StoreError, kinds};
+
+use super::commands::{intent, key, name, ops, put};
+use super::large::regions_with;
+
+const DECODED_BYTES: usize = size_of::<Slot>() + size_of::<Version>();
+
+#[test]
+fn short_elements_count_as_decoded() {
+    let elements = format!("{:?}", Vec::from_iter(0..500_u32));
+    let set = ops(&format!(r#"{{"add": {elements}}}"#));
+    check_needs("s", &[set], 500 * DECODED_BYTES);
+    let map = ops(&format!(r#"{{"add": {{"f": {elements}}}}}"#));
+    check_needs("m", &[map], 500 * DECODED_BYTES);
+}
+
+#[test]
+fn deleted_fields_count_as_decoded() {
+    let fields = Vec::from_iter((0..500_u32).map(|n| format!(r#""f{n}": 1"#))).join(",");
+    let writes = [put(&format!("{{{fields}}}")), put("{}")];
+    check_needs("d", &writes, 500 * DECODED_BYTES);
+}
+
+#[test]
+fn long_elements_count_although_their_records_are_short() {
+    let elements = Vec::from_iter((0..100_u32).map(|n| format!("{n:01000}")));
+    check_needs("s", &[ops(&format!(r#"{{"add": {elements:?}}}"#))], 300_000);
+}
+
+#[test]
+fn binary_values_count_as_escaped() {
+    let zeros = r"\u0000".repeat(10_000);
+    check_needs(
+        "cache",
+        &[put(&format!(r#"{{"list": ["{zeros}"]}}"#))],
+        120_000,
+    );
+}
+
+#[test]
+fn a_page_counts_only_the_keys_that_match() {
+    let mut regions = regions_with(1, Level::NEWEST, UpdateDelete::UpdateWins);
+    let intents = Vec::from_iter((0..100_u32).map(|n| intent("d", &n.to_string(), put("{}"))));
+    regions.write(0, 1, &intents);
+    let (seat, collection) = (&regions.seats[0], name("d"));
+    let lens = seat.region().catalog().lens(&collection).unwrap();
+    let read = Limited(&**seat.engine(), 20 * DECODED_BYTES);
+    for is_match in [false, true] {
+        let predicate = |_: &Slots| is_match;
+        let page = Scan::new(&predicate, usize::MAX).page(&read, &lens, &bounds(false));
+        assert_eq!(is_served(page), !is_match);
+    }
+}
+
+/// Reading the key needs more than `bytes`, and less than ten times as much. Listing its name needs less.
+fn check_needs(collection: &str, writes: &[Action], bytes: usize) {
+    // The second region receives nothing, so no tombstone is stable.
+    let mut regions = regions_with(2, Level::NEWEST, UpdateDelete::UpdateWins);
+    for action in writes {
+        regions.write(0, 1, &[intent(collection, "k", action.clone())]);
+    }
+    let (seat, collection) = (&regions.seats[0], name(collection));
+    let lens = seat.region().catalog().lens(&collection).unwrap();
+    for (limit, fits) in [(bytes, false), (10 * bytes, true)] {
+        let read = Limited(&**seat.engine(), limit);
+        let slots = kinds::of(lens.spec.data_type).slots(&read, &lens, &key("k"), usize::MAX);
+        assert_eq!(is_served(slots), fits);
+        assert_eq!(is_served(kinds::page(&read, &lens, &bounds(false))), fits);
+        assert!(is_served(kinds::page(&read, &lens, &bounds(true))));
+    }
+}
+
+fn bounds(names_only: bool) -> PageBounds {
+    PageBounds {
+        limit: 1000,
+        bytes_max: usize::MAX,
+        names_only,
+        ..PageBounds::default()
+    }
+}
+
+fn is_served<T>(result: Result<T, StoreError>) -> bool {
+    match result.err() {
+        None => true,
+        Some(StoreError::Engine(EngineError::OverBudget)) => false,
+        Some(error) => panic!("{error}"),
+    }
+}
+
+/// Grants at most this many bytes.
+struct Limited<'a>(&'a dyn Read, usize);
+
+impl Read for Limited<'_> {
+    fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
+        self.0.get(family, key)
+    }
+
+    fn reserve_memory(&self, bytes: usize) -> Result<(), EngineError> {
+        if bytes > self.1 {
+            return Err(EngineError::OverBudget);
+        }
+        Ok(())
+    }
+
+    fn scan(
+        &self,
+        family: Family,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        direction: Direction,
+        visit: &mut Visit<'_>,
+    ) -> Result<(), EngineError> {
+        self.0.scan(family, from, to, direction, visit)
+    }
+}
