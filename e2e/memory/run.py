@@ -103,10 +103,18 @@ def restart_and_verify(program: str, nodes: list[Node]) -> str:
         node.restart()
     wait_for_replication(nodes)
     command = [program, "verify", "--timeout", f"{TIMEOUT_SECONDS}s"]
-    done = subprocess.run(command, env={"ATOLL_SERVER": nodes[0].url}, capture_output=True, text=True, check=False)
+    with tempfile.TemporaryFile("w+") as out, tempfile.TemporaryFile("w+") as errors:
+        with subprocess.Popen(command, env={"ATOLL_SERVER": nodes[0].url}, stdout=out, stderr=errors) as verify:
+            try:
+                wait_until(lambda: verify.poll() is not None or any(node.deaths for node in nodes), nodes, 4 * TIMEOUT_SECONDS)
+            finally:
+                verify.kill()
+        out.seek(0)
+        errors.seek(0)
+        report, error = out.read(), errors.read()
     # The command lists the nodes whose stored records it has compared.
-    is_equal = done.returncode == 0 and all(node.name in done.stdout for node in nodes)
-    return row("restart and verify", "", "", "", "", *last_cells(nodes, began, [] if is_equal else [repr(done.stdout[-1000:] + done.stderr)]))
+    is_equal = verify.returncode == 0 and all(node.name in report for node in nodes)
+    return row("restart and verify", "", "", "", "", *last_cells(nodes, began, [] if is_equal else [repr(report[-1000:] + error)]))
 
 
 def make_conflicts(nodes: list[Node], routes: workloads.Routes, shrink: int) -> str:
@@ -128,6 +136,10 @@ def make_conflicts(nodes: list[Node], routes: workloads.Routes, shrink: int) -> 
 
 def measure(nodes: list[Node], probes: list[Probe], threads: ThreadPoolExecutor, patience: float, name: str, request: Request, clients: int) -> str:
     """A wrong response or a dead node fails only its row. A crash loop or a stall ends the run."""
+    if isinstance(request, workloads.Prepared):
+        for step in request.setup:
+            wait_until(partial(step, nodes[0]), nodes)
+        wait_for_replication(nodes)
     began = time.monotonic()
     for probe in probes:
         probe.start()
@@ -161,8 +173,8 @@ def wait_for_replication(nodes: list[Node]) -> None:
             wait_until(partial(has, node, path), nodes)
 
 
-def wait_until(holds: Callable[[], bool], nodes: list[Node]) -> None:
-    deadline, pause = time.monotonic() + TIMEOUT_SECONDS, 0.01
+def wait_until(holds: Callable[[], bool], nodes: list[Node], seconds: int = TIMEOUT_SECONDS) -> None:
+    deadline, pause = time.monotonic() + seconds, 0.01
     while not holds():
         for node in nodes:
             node.supervise()

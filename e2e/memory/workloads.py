@@ -7,8 +7,8 @@ Every size is divided by `shrink`.
 import itertools
 import json
 import re
-import time
 from collections.abc import Iterator
+from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import quote
 
@@ -19,6 +19,7 @@ Workloads = Iterator[tuple[str, Request]]
 Routes = dict[str, tuple[str, str]]
 CRATES = Path(__file__).parents[2] / "crates"
 MIB = 1 << 20
+SMALL_READ = web("GET", "/v1/collections/probe/keys/k", also=[404])
 
 
 def routes_of(openapi: bytes) -> Routes:
@@ -93,6 +94,15 @@ def grown(shrink: int) -> Workloads:
     yield "putKey over 400 MB", after(patches, web("PUT", document, {str(n): 1 for n in range(400)}))
     patches = (web("PATCH", document, {f"{n}.{field}": 1 for field in range(many)}) for n in range(50))
     yield "putKey over 500,000 fields", after(patches, web("PUT", document, {}))
+    elements = (web("POST", "/v1/collections/set/keys/long/ops", {"add": [f"{n}.{one:01000}" for one in range(many // 11)]}) for n in range(100))
+    yield "getKey of a Set of 90 MB", after(elements, web("GET", "/v1/collections/set/keys/long", also=[413]))
+    for name in ("document", "map", "set"):
+        reads = {
+            "listKeys": web("GET", f"/v1/collections/{name}/keys?prefix=grown&values=true", also=[413]),
+            "readKeys": web("POST", "/v1/read", {"keys": [{"collection": name, "key": "grown"}]}, also=[413]),
+        }
+        for route, read in reads.items():
+            yield f"{route} of a grown {name}", first_few(read, SMALL_READ)
     indexed = {"tags": list(range(many // 10)), "text": value[:len(value) // 2]}
     puts = (web("PUT", f"/v1/collections/indexed/keys/{n}", indexed) for n in range(500))
     deletes = [{"collection": "indexed", "key": str(n), "delete": True} for n in range(500)]
@@ -104,21 +114,19 @@ def grown(shrink: int) -> Workloads:
     yield "deleteKey of a compacted text", after(typing, web("DELETE", "/v1/collections/text/keys/grown", also=[404]))
 
 
+@dataclass
+class Prepared:
+    """A request whose `setup` is sent once, before latency is measured."""
+
+    setup: Iterator[Request]
+    request: Request
+
+    def __call__(self, node: Node) -> bool:
+        return self.request(node)
+
+
 def after(setup: Iterator[Request], request: Request) -> Request:
-    """The first client sends `setup` before the request. As with `first_few`, most other clients only read a small key."""
-    pending = [setup]
-
-    def send(node: Node) -> bool:
-        for step in pending.pop() if pending else ():
-            for _ in range(600):
-                if step(node):
-                    break
-                time.sleep(0.1)
-            else:
-                return False
-        return request(node)
-
-    return first_few(send, web("GET", "/v1/collections/probe/keys/k", also=[404]))
+    return Prepared(setup, first_few(request, SMALL_READ))
 
 
 def conflicting_write(region: str, shrink: int) -> Request:
