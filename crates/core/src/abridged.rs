@@ -24,7 +24,7 @@ use crate::{
 pub const WHOLE_BYTES_MAX: usize = 1024;
 /// Fewer operations on a key do not repay copying it.
 const REPEATS_MIN: usize = 8;
-/// The media type of a digest.
+/// The media type of a digest. No client can send it.
 const MEDIA: &str = "\0abridged";
 
 /// The keys on which a batch has many operations that can leave values in place.
@@ -167,12 +167,23 @@ impl Version {
     }
 }
 
-/// Compares a `stored` value, which may be abridged, with a whole one.
-pub(crate) fn is_same(stored: &Value, whole: &Value) -> bool {
-    stored == whole || (is_digest(stored) && *stored == digest_of(whole))
+/// Compares two values, each of which may be abridged.
+pub(crate) fn is_same(one: &Value, other: &Value) -> bool {
+    one == other || (is_digest(one) != is_digest(other) && whole_digest(one) == whole_digest(other))
 }
 
-fn is_digest(value: &Value) -> bool {
+/// [`Value::digest`] of the whole value.
+pub(crate) fn whole_digest(stored: &Value) -> u128 {
+    if is_digest(stored)
+        && let Ok(text) = str::from_utf8(&stored.data)
+        && let Ok(digest) = u128::from_str_radix(text.trim_matches('"'), 16)
+    {
+        return digest;
+    }
+    stored.digest()
+}
+
+pub(crate) fn is_digest(value: &Value) -> bool {
     value.media.as_deref() == Some(MEDIA)
 }
 
@@ -181,5 +192,52 @@ fn digest_of(value: &Value) -> Value {
     Value {
         media: Some(MEDIA.into()),
         data: Bytes::from(format!("\"{:x}\"", value.digest())),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::merge::changes::Changes;
+    use crate::provenance::Provenance;
+    use crate::slot::ConflictMark;
+    use crate::{ReplicaId, Slot, Timestamp};
+
+    fn version(replica: u64, written_ms: u64) -> Version {
+        let value = Value::json("1".repeat(2 * WHOLE_BYTES_MAX));
+        Version {
+            dot: Dot::new(ReplicaId(replica), 1),
+            time: Timestamp::from_millis(written_ms),
+            content: Content::Value(value.clone()),
+            creates: false,
+            provenance: Provenance {
+                level: Level::NEWEST,
+                expires: Some(written_ms + 10),
+                keeps: Keeps::Changes(Arc::new(Changes {
+                    from: Some(value),
+                    ..Changes::default()
+                })),
+                ..Provenance::default()
+            },
+            conflict: ConflictMark::default(),
+        }
+    }
+
+    #[test]
+    fn a_digest_compares_like_its_value() {
+        let mut whole: Version = version(1, 1);
+        let short: Version = whole.abridged(&Path::root()).unwrap();
+        assert!(short.has_value_of(&whole) && whole.has_value_of(&short));
+        assert_eq!(short.digest(), whole.digest());
+        whole.content = Content::Value(Value::json("2"));
+        assert!(!short.has_value_of(&whole));
+    }
+
+    #[test]
+    fn an_abridged_version_of_a_merge_function_is_still_renewed() {
+        let mut slot = Slot::default();
+        slot.insert(version(1, 1).abridged(&Path::root()).unwrap());
+        slot.insert(version(2, 100));
+        assert!(slot.outlived(101).is_none());
     }
 }

@@ -347,8 +347,10 @@ fn shares_lifetime(new: &Version, old: &Version) -> bool {
     }
     new.provenance.level < Level::LIFETIMES
         || match &old.content {
-            // A merge function combines the changes of all versions.
-            Content::Value(_) => matches!(old.provenance.keeps, Keeps::Changes(_)),
+            // A merge function combines the changes of all versions. An abridged value has `Document` in their place.
+            Content::Value(_) => {
+                matches!(old.provenance.keeps, Keeps::Changes(_) | Keeps::Document)
+            }
             // A Document that replaced another has cleared that one's fields, so an update of the other needs the new fields.
             Content::Object | Content::Tombstone => {
                 old.provenance.births.is_empty()

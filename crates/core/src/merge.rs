@@ -9,6 +9,7 @@ use std::fmt::Write as _;
 use serde_json::json;
 
 use self::changes::{Base, Change, History, Own};
+use crate::abridged::is_digest;
 use crate::collection::CollectionSpec;
 use crate::content::{Content, Value};
 use crate::entry::{Entry, Operation, SlotWrite};
@@ -98,24 +99,25 @@ pub fn add_ancestors<S: ReadState>(
             true => Slot::default(),
             false => state.slot(&at).map_err(Failure::State)?,
         };
-        // An earlier version of this entry already keeps what the unseen ones would add.
-        let is_rewrite = slot.siblings.iter().any(|v| {
-            v.dot == entry.dot && (lens.merges_changes() || v.provenance.keeps.bytes() > 0)
-        });
+        let needs_all = lens.merges_changes() && slot.siblings.iter().all(|v| v.dot != entry.dot);
         for version in &mut slot.siblings {
-            let is_seen = version.dot == entry.dot || context.covers(version.dot);
-            let may_add =
-                lens.merges_changes() || version.lacks_ancestor(|dot| context.covers(dot));
-            if is_seen || (may_add && !is_rewrite) {
+            if needs_all || version.dot == entry.dot || context.covers(version.dot) {
                 state.restore(&at, version).map_err(Failure::State)?;
-            } else if may_add {
-                version.provenance.keeps = Keeps::Nothing;
             }
         }
-        let of_entry = slot.siblings.iter().find(|v| v.dot == entry.dot);
         *keeps = if !lens.merges_changes() {
-            ancestors::keeps(&slot, &context, stable)
-        } else if let Some(earlier) = of_entry {
+            let mut kept: Keeps = ancestors::keeps(&slot, &context, stable);
+            // Unseen versions are read only for an ancestor that no seen version has.
+            if kept.ancestors().iter().any(|one| is_digest(&one.value)) {
+                for version in &mut slot.siblings {
+                    if version.lacks_ancestor(|dot| context.covers(dot)) {
+                        state.restore(&at, version).map_err(Failure::State)?;
+                    }
+                }
+                kept = ancestors::keeps(&slot, &context, stable);
+            }
+            kept
+        } else if let Some(earlier) = slot.siblings.iter().find(|v| v.dot == entry.dot) {
             earlier.provenance.keeps.clone()
         } else {
             let history = History::of(&with_retracted(&slot));

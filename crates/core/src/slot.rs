@@ -4,6 +4,7 @@
 
 use bytes::Bytes;
 
+use crate::abridged;
 use crate::content::{Class, Content, Value};
 use crate::counter::Counter;
 use crate::deleted_fields::least_deleted;
@@ -256,13 +257,14 @@ impl Version {
     #[must_use]
     pub fn has_value_of(&self, other: &Version) -> bool {
         self.comparable_value()
-            .is_some_and(|value| other.comparable_value() == Some(value))
+            .zip(other.comparable_value())
+            .is_some_and(|(own, value)| abridged::is_same(own, value))
     }
 
     /// The digest of [`Version::comparable_value`].
     #[must_use]
     pub fn digest(&self) -> Option<u128> {
-        self.comparable_value().map(Value::digest)
+        self.comparable_value().map(abridged::whole_digest)
     }
 
     /// This version as another one's partner.

@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 
+use crate::abridged::is_digest;
 use crate::content::Content;
 use crate::entry::{Entry, SlotWrite};
 use crate::extent::{Extent, Removals};
@@ -11,7 +12,6 @@ use crate::provenance::{Births, Keeps};
 use crate::rejection::Rejection;
 use crate::slot::Slot;
 use crate::state::{ReadState, SlotName};
-use crate::types::mixed::Kind;
 use crate::version_vector::VersionVector;
 use crate::view::Lens;
 
@@ -71,12 +71,25 @@ impl<S: ReadState> Keyed<'_, S> {
 
     pub(crate) fn slot(&self, path: &Path) -> Result<Slot, Failure<S::Error>> {
         let at = self.name(path);
-        let mut slot: Slot = self.state.slot(&at).map_err(Failure::State)?;
-        // An append looks up a string in order to copy it.
-        if Kind::of(path) == Some(Kind::String) {
-            self.restore(path, &mut slot)?;
+        self.state.slot(&at).map_err(Failure::State)
+    }
+
+    /// Like [`Keyed::restore`], but only for the value whose data appears as `shown`.
+    pub(crate) fn restore_shown(
+        &self,
+        path: &Path,
+        slot: &mut Slot,
+        shown: &[u8],
+    ) -> Result<(), Failure<S::Error>> {
+        for version in &mut slot.siblings {
+            if matches!(&version.content, Content::Value(value) if is_digest(value) && value.data[..] == *shown)
+            {
+                self.state
+                    .restore(&self.name(path), version)
+                    .map_err(Failure::State)?;
+            }
         }
-        Ok(slot)
+        Ok(())
     }
 
     /// Precedes any use of a slot's values, which may be [abridged](crate::abridged).

@@ -76,6 +76,7 @@ pub struct Region {
     limits: Limits,
     bulk_deletes_min: usize,
     deferred_deletes_min: usize,
+    abridged_batch_min: usize,
     /// `false` only if no delete is deferred. It changes no result.
     may_have_deferred: bool,
     log_head: log_head::LogHead,
@@ -171,6 +172,7 @@ impl Region {
             limits: Limits::DEFAULT,
             bulk_deletes_min: BULK_DELETES_MIN,
             deferred_deletes_min: DEFERRED_DELETES_MIN,
+            abridged_batch_min: 0,
             may_have_deferred,
             log_head: log_head::LogHead::default(),
         }))
@@ -187,6 +189,7 @@ impl Region {
                 limits: self.limits,
                 bulk_deletes_min: self.bulk_deletes_min,
                 deferred_deletes_min: self.deferred_deletes_min,
+                abridged_batch_min: self.abridged_batch_min,
                 ..region
             };
         }
@@ -218,6 +221,11 @@ impl Region {
     /// For tests: sets the number of writes from which a delete is deferred. All nodes of a region need the same number.
     pub fn set_deferred_deletes_min(&mut self, writes: usize) {
         self.deferred_deletes_min = writes;
+    }
+
+    /// For tests: drafts smaller batches on whole values. All nodes of a region need the same number.
+    pub fn set_abridged_batch_min(&mut self, operations: usize) {
+        self.abridged_batch_min = operations;
     }
 
     /// For tests: sets the bytes of history that a slot may hold. All nodes of a region need the same number.

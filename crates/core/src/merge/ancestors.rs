@@ -8,6 +8,7 @@
 use std::cmp::Reverse;
 use std::sync::Arc;
 
+use crate::abridged::is_digest;
 use crate::content::{Content, Value};
 use crate::ids::Dot;
 use crate::provenance::{Ancestor, Keeps};
@@ -30,7 +31,8 @@ pub(super) fn keeps(slot: &Slot, context: &VersionVector, stable: &VersionVector
         }
     }
     all.retain(|ancestor| context.covers(ancestor.dot));
-    all.sort_by_key(|ancestor| Reverse((ancestor.time, ancestor.dot)));
+    // A whole copy of an ancestor precedes its digests.
+    all.sort_by_key(|one| (Reverse((one.time, one.dot)), is_digest(&one.value)));
     let (mut kept, mut bytes) = (Vec::<Ancestor>::new(), 0);
     for ancestor in all {
         let is_stable = stable.covers(ancestor.dot);

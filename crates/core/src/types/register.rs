@@ -38,7 +38,9 @@ impl Rules for Register {
 
     fn touch<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
         let mut slots = [(Path::root(), keyed.slot(&Path::root())?)];
-        keyed.restore(&Path::root(), &mut slots[0].1)?;
+        if let Answer::One(shown) = Register::answer(&keyed.lens, &slots) {
+            keyed.restore_shown(&Path::root(), &mut slots[0].1, &shown.data)?;
+        }
         let is_merged = keyed.lens.spec.rules.merge.is_some() && slots[0].1.siblings.len() > 1;
         match Register::answer(&keyed.lens, &slots) {
             Answer::One(value) if !is_merged => Register::change(keyed, &value),

@@ -160,6 +160,7 @@ impl Work<'_> {
             self.catalog
                 .collections
                 .get(name)
+                .filter(|_| intents.len() >= self.region.abridged_batch_min)
                 .map(|spec| spec.data_type)
         });
         let mut is_abridged = false;

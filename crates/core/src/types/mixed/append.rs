@@ -86,7 +86,11 @@ pub(super) fn append<S: ReadState>(
     {
         let (name, mut value) = (kind.copied_name(&one.name, next), one.value.clone());
         if kind == Kind::String {
-            let slot = keyed.slot(&kind.path(b""))?;
+            let path: Path = kind.path(b"");
+            let mut slot = keyed.slot(&path)?;
+            if let Some(shown) = element::latest_value(&slot) {
+                keyed.restore_shown(&path, &mut slot, &shown)?;
+            }
             let start = Element::of(kind, &name, &slot).unwrap_or_default().value;
             value = Bytes::from([&start[..], &value[..]].concat());
         }

@@ -9,6 +9,7 @@
     reason = "a test that cannot go on fails"
 )]
 
+mod abridged;
 mod allowances;
 mod budget;
 mod bulk_deletes;
