@@ -52,6 +52,8 @@ pub(crate) async fn put_collections(http: V1, request: Request) -> Answer {
             invalid(problems.join("; "))
         })
     })?;
+    let body_bytes: usize = body.len();
+    let _reservation = body.into_share();
     let specs: Vec<_> = declared.into_iter().map(Into::into).collect();
     http.node().check_types(&specs).await?;
     http.data().check_functions(specs.clone()).await?;
@@ -59,7 +61,7 @@ pub(crate) async fn put_collections(http: V1, request: Request) -> Answer {
         .check_homes_can_change(&specs)
         .map_err(|why| Refused::new(Reason::WrongState, why))?;
     http.node().configure(specs).await?;
-    work.run_sized(body.len(), || program.respond(&definitions(&http)))
+    work.run_sized(body_bytes, || program.respond(&definitions(&http)))
 }
 
 fn definitions(http: &V1) -> DefinitionList {

@@ -48,12 +48,17 @@ impl Program {
         if self.vocabulary.is_complete() {
             return Ok(as_sent);
         }
+        // Each form of a large document is freed before the next one is built.
+        drop(as_sent);
         let stored = Vocabulary::current(self.document).writable_part(json!(stored()?));
         let mut request: Value = shape(body)?;
         self.vocabulary
             .preserve_unknown(&stored, &mut request)
             .map_err(|error| invalid(error.to_string()))?;
-        shape(&request.to_string().into())
+        drop(stored);
+        let completed = Bytes::from(request.to_string());
+        drop(request);
+        shape(&completed)
     }
 
     /// Whether the program names a release that lacks some of the document's fields.
