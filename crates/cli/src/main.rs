@@ -9,8 +9,9 @@
 //! - `input`: all that people hand in, as text; `transfer`: files in and out; `delivery`: the change feed to a webhook
 //! - `output`, `listing`, `wording`, `failure`: all that people see; `json`, `yaml`: values as they were written
 //! - `job`: waits for a backup or a restore; `retry`: waits for temporary errors to clear
-//! - `logging`: what nodes and the operator log
+//! - `logging`: what nodes and the operator log; `allocator`: returns freed memory near the memory limit
 
+mod allocator;
 mod arguments;
 mod bench;
 mod certificates;

@@ -14,7 +14,7 @@ mod start;
 
 pub use atoll_node_data::split;
 pub use atoll_node_data::yjs::parts as text_parts;
-pub use atoll_node_host::{config, limits, surroundings, telemetry};
+pub use atoll_node_host::{config, limits, sizing, surroundings, telemetry};
 pub use atoll_node_raft::write_error::WriteError;
 pub use config::NodeConfig;
 pub use handle::Node;

@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use atoll_api::node_config::{AccessConfig, InvalidConfig, OwnArchive, RedisConfig};
 use atoll_client::otlp::Outlet;
-use atoll_node::{Node, NodeConfig, Surroundings};
+use atoll_node::{Node, NodeConfig, Surroundings, sizing};
 use clap::Args;
 
 use super::leaving::Leaving;
+use crate::allocator;
 use crate::dev::signals::Signals;
 use crate::failure::Failure;
 use crate::input;
@@ -46,6 +47,11 @@ impl NodeCommand {
             })),
             ..Surroundings::default()
         };
+        // Before the start, which may replay a large write.
+        let plan = sizing::memory_plan(&config, &surroundings).map_err(Failure::new)?;
+        if let Some(limit_bytes) = plan.limit_bytes {
+            allocator::purge_near_limit(limit_bytes as u64)?;
+        }
         let running = tokio::select! {
             started = Box::pin(Node::start_in(config, surroundings)) => {
                 started.map_err(|error| Failure::new(error.to_string()))?
