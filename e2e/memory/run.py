@@ -30,7 +30,7 @@ from protocols import TIMEOUT_SECONDS, Request, hang_up, web
 
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 HEALTH, SMALL_WRITE = web("GET", "/healthz"), web("PUT", "/v1/collections/probe/keys/k", 1)
-GROUPS = ["conflicts", "keys", "redis", "couch", "texts", "copies", "grown", "control"]
+GROUPS = ["conflicts", "keys", "redis", "couch", "texts", "grown", "copies", "control"]
 FAILED = "FAILED: "
 
 
@@ -75,7 +75,7 @@ def check(options: argparse.Namespace, nodes: list[Node], archive: str, progress
     def plan(shrink: int, conflict: str) -> dict[str, workloads.Workloads]:
         return dict(zip(GROUPS, [
             workloads.conflicts(conflict), workloads.keys(shrink), workloads.commands(shrink), workloads.databases(shrink),
-            workloads.texts(shrink), workloads.copies(routes, archive), workloads.grown(shrink), control.everything(routes, shrink, nodes),
+            workloads.texts(shrink), workloads.grown(shrink), workloads.copies(routes, archive), control.everything(routes, shrink, nodes),
         ], strict=True))
 
     for node in nodes:
