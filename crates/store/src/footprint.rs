@@ -19,23 +19,42 @@ const TEXT_COPIES: usize = 3;
 pub(crate) struct Footprint {
     /// The slots and their text in the response.
     held_bytes: usize,
-    /// The temporary structures that render the current key.
-    rendering_bytes: usize,
-    /// Keys are rendered one at a time, so only the largest counts.
+    /// Temporary structures. Keys are rendered one at a time, so only the largest counts.
     rendering_bytes_max: usize,
+    key: CurrentKey,
+}
+
+/// A deleted key keeps its slots until they are garbage-collected, but is never rendered.
+#[derive(Clone, Copy, Default)]
+struct CurrentKey {
+    slots: usize,
+    /// Text that counts once the key is known to be rendered.
+    pending_text_bytes: usize,
+    /// The root of a Document hides its fields.
+    has_deleted_root: bool,
+    has_live_slot: bool,
 }
 
 impl Footprint {
     pub(crate) fn start_key(&mut self) {
-        self.rendering_bytes = 0;
+        self.key = CurrentKey::default();
     }
 
     pub(crate) fn add(&mut self, data_type: DataType, path: &Path, slot: &Slot, record: &[u8]) {
-        let name = path.as_bytes();
-        let text_bytes = text_bytes(name) + value_text_bytes(data_type, slot);
-        self.held_bytes += slot_bytes(slot) + name.len() + record.len() + text_bytes;
-        self.rendering_bytes += rendering_bytes(data_type);
-        self.rendering_bytes_max = self.rendering_bytes_max.max(self.rendering_bytes);
+        let (name, key) = (path.as_bytes(), &mut self.key);
+        key.slots += 1;
+        key.pending_text_bytes += text_bytes(name) + value_text_bytes(data_type, slot);
+        key.has_deleted_root |=
+            data_type == DataType::Document && path.is_root() && slot.is_deleted();
+        key.has_live_slot = key.has_live_slot || slot.has_live_sibling() || slot.counter.is_live();
+        self.held_bytes += slot_bytes(slot) + name.len() + record.len();
+        let temporary_bytes: usize = if key.has_live_slot && !key.has_deleted_root {
+            self.held_bytes += std::mem::take(&mut key.pending_text_bytes);
+            rendering_bytes(data_type)
+        } else {
+            size_of::<(Path, Slot)>()
+        };
+        self.rendering_bytes_max = self.rendering_bytes_max.max(key.slots * temporary_bytes);
     }
 
     pub(crate) fn bytes(&self) -> usize {

@@ -421,7 +421,6 @@ fn fraction_from_pb(bytes: &[u8]) -> Result<Fraction, BadRecord> {
     Fraction::from_bytes(bytes).ok_or_else(|| damaged(KIND, "a fraction that is not 16 bytes"))
 }
 
-/// Keys as stored, and what stands there.
 #[derive(Clone, PartialEq, Message)]
 struct SlotPb {
     #[prost(message, repeated, tag = "1")]

@@ -34,6 +34,23 @@ fn deleted_fields_count_as_decoded() {
 }
 
 #[test]
+fn a_deleted_key_needs_no_memory_for_rendering() {
+    let fields = Vec::from_iter((0..500_u32).map(|n| format!(r#""f{n}": 1"#))).join(",");
+    let mut regions = regions_with(2, Level::NEWEST, UpdateDelete::UpdateWins);
+    let [present, deleted] = [put(&format!("{{{fields}}}")), Action::Delete].map(|action| {
+        regions.write(0, 1, &[intent("d", "k", action)]);
+        let (seat, collection) = (&regions.seats[0], name("d"));
+        let lens = seat.region().catalog().lens(&collection).unwrap();
+        let fits = |field_bytes: &usize| {
+            let read = Limited(&**seat.engine(), 500 * field_bytes);
+            is_served(kinds::page(&read, &lens, &bounds(false)))
+        };
+        (0..5000_usize).step_by(100).find(fits).unwrap()
+    });
+    assert!(deleted + 200 <= present, "{deleted} and {present}");
+}
+
+#[test]
 fn long_elements_count_although_their_records_are_short() {
     let elements = Vec::from_iter((0..100_u32).map(|n| format!("{n:01000}")));
     check_needs("s", &[ops(&format!(r#"{{"add": {elements:?}}}"#))], 300_000);
