@@ -52,7 +52,8 @@ def copies(routes: Routes, archive: str) -> Workloads:
     yield "verifyBackups", finished_job(*routes["verifyBackups"], job)
     yield "listBackups", web("GET", f"/v1/admin/backups?archive={archive}")
     yield "deleteKeys", web("DELETE", "/v1/collections/document/keys?prefix=wide&limit=10000")
-    yield "restore", finished_job(*routes["restore"], {**job, "backup": "all", "collections": ["document"]})
+    # The key `grown` is too large for a restore on these nodes.
+    yield "restore", finished_job(*routes["restore"], {**job, "backup": "all", "collections": ["document"], "prefix": "wide"})
     yield "couch:{database} DELETE", web("DELETE", "/couch/revisions/db", also=[404])
     yield "restore of revisions", finished_job(*routes["restore"], {**job, "name": "revisions", "backup": "all", "collections": ["revisions"]})
     yield "dropCollection", web("DELETE", routes["dropCollection"][1].replace("{collection}", "set") + "?keepDeclared=true")
