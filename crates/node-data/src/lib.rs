@@ -4,7 +4,7 @@
 //! |---|---|
 //! | [`access`] | for whom it acts: every read and write is checked against their rights |
 //! | [`read`] | one key, or several, as they are at one instant |
-//! | [`metered`] | reserves memory for long reads; [`allowance`] does so for writes in apply |
+//! | [`metered`] | reserves memory for long reads; [`allowance`] does so for writes in apply; [`log_gates`] limits loads of log entries |
 //! | [`list`] | keys in order |
 //! | [`revisions`] | CouchDB's databases; [`batch`] writes many revisions |
 //! | [`texts`] | what Yjs shares; [`yjs`] reads its updates |
@@ -57,6 +57,7 @@ pub mod home_call;
 mod key_locks;
 pub mod leader;
 mod list;
+mod log_gates;
 mod majority;
 mod merging;
 mod message;
@@ -144,6 +145,7 @@ pub struct Data(Arc<Shared>, Actor);
 struct Shared {
     node: Arc<LocalRegion>,
     reads: Semaphore,
+    log_gates: log_gates::LogGates,
     followers: Arc<Semaphore>,
     read_index: Rounds<Result<u64, CallError>>,
     /// The last leader that lacked the calls of followers.
@@ -162,7 +164,8 @@ struct Shared {
 
 impl Data {
     pub fn new(node: Arc<LocalRegion>) -> Data {
-        let reads = node.host().memory.capacity(memory::Pool::Reads) / RECORD_BYTES_MAX;
+        let read_bytes: usize = node.host().memory.capacity(memory::Pool::Reads);
+        let reads = read_bytes / RECORD_BYTES_MAX;
         let shared = Shared {
             users: access::Users::new(&node),
             write_streams: WriteStreams::new(
@@ -171,6 +174,7 @@ impl Data {
             ),
             node,
             reads: Semaphore::new(reads.clamp(READS_MIN, READS_MAX)),
+            log_gates: log_gates::LogGates::new(read_bytes),
             followers: Arc::new(Semaphore::new(FOLLOWERS_MAX)),
             read_index: Rounds::default(),
             outdated: Mutex::default(),

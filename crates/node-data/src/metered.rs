@@ -15,6 +15,7 @@ use atoll_store::engine::{Direction, EngineError, Family, Read, Visit};
 use atoll_store::query::{self, Slots};
 use atoll_store::{StoreError, footprint};
 
+use super::log_gates::LogGate;
 use super::{Data, DataError};
 
 /// Reservations grow in these steps. The first step is free, because the number of concurrent reads bounds it.
@@ -53,6 +54,10 @@ impl Retains {
 }
 
 impl Data {
+    fn meter(&self, reservation: Reservation, retains: Retains, may_borrow: bool) -> Meter {
+        Meter::new(reservation, retains, may_borrow, self.0.log_gates.assign())
+    }
+
     /// Reserves what a read has loaded, and its rendered form, while the read waits for a later step such as a merge function.
     pub(crate) fn hold_loaded(&self, bytes: usize) -> Result<Reservation, DataError> {
         let counted = (2 * bytes).saturating_sub(STEP_BYTES);
@@ -79,7 +84,7 @@ impl Data {
         let capacity = self.memory().capacity(Pool::Reads);
         let (mut steps, mut bytes) = ((read, show), 0);
         loop {
-            let meter = Meter::new(
+            let meter = self.meter(
                 self.memory().admit(Pool::Reads, bytes).await?,
                 retains,
                 false,
@@ -112,7 +117,7 @@ impl Data {
         retains: Retains,
         read: impl FnOnce(&Data, &dyn Read) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<(T, VersionVector), DataError> {
-        let meter = Meter::new(self.memory().empty(Pool::Reads), retains, true);
+        let meter = self.meter(self.memory().empty(Pool::Reads), retains, true);
         self.run(move |data| {
             let found = data.snapshot(|state| read(data, &Metered(state, &meter)));
             match meter.shortage() {
@@ -132,7 +137,7 @@ impl Data {
         let (read, mut bytes) = (Arc::new(read), 0_usize);
         for _ in 0..JOB_ATTEMPTS {
             let reservation = self.memory().reserve(Pool::Reads, bytes).await;
-            let (meter, read) = (Meter::new(reservation, retains, true), Arc::clone(&read));
+            let (meter, read) = (self.meter(reservation, retains, true), Arc::clone(&read));
             let attempt = self.run(move |data| {
                 let found = data.snapshot(|state| read(state, &meter));
                 match meter.shortage() {
@@ -156,7 +161,10 @@ impl Data {
     }
 }
 
-pub(crate) struct Meter(Mutex<Usage>);
+pub(crate) struct Meter {
+    usage: Mutex<Usage>,
+    log_gate: LogGate,
+}
 
 struct Usage {
     reservation: Reservation,
@@ -186,19 +194,25 @@ impl Usage {
 }
 
 impl Meter {
-    fn new(reservation: Reservation, retains: Retains, may_borrow: bool) -> Meter {
-        Meter(Mutex::new(Usage {
+    fn new(
+        reservation: Reservation,
+        retains: Retains,
+        may_borrow: bool,
+        log_gate: LogGate,
+    ) -> Meter {
+        let usage = Mutex::new(Usage {
             reservation,
             retains,
             may_borrow,
             total_bytes: 0,
             kept_bytes: 0,
             shortage: None,
-        }))
+        });
+        Meter { usage, log_gate }
     }
 
     fn usage(&self) -> MutexGuard<'_, Usage> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.usage.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn shortage(&self) -> Option<(MemoryError, usize)> {
@@ -241,11 +255,13 @@ pub(crate) struct Metered<'a>(pub(crate) &'a dyn Read, pub(crate) &'a Meter);
 
 impl Read for Metered<'_> {
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
-        self.1.charge_value(self.0.get(family, key)?)
+        let load = || self.1.charge_value(self.0.get(family, key)?);
+        self.1.log_gate.pass(family, load)
     }
 
     fn get_uncached(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
-        self.1.charge_value(self.0.get_uncached(family, key)?)
+        let load = || self.1.charge_value(self.0.get_uncached(family, key)?);
+        self.1.log_gate.pass(family, load)
     }
 
     fn reserve_memory(&self, bytes: usize) -> Result<(), EngineError> {
@@ -276,7 +292,8 @@ impl Read for Metered<'_> {
                 Err(_) => ControlFlow::Break(()),
             }
         };
-        self.0.scan(family, from, to, direction, &mut charging)?;
+        let load = || self.0.scan(family, from, to, direction, &mut charging);
+        self.1.log_gate.pass(family, load)?;
         self.1.charge(0, 0)
     }
 
@@ -292,7 +309,8 @@ impl Read for Metered<'_> {
             Ok(()) => visit(key, value),
             Err(_) => ControlFlow::Break(()),
         };
-        self.0.scan_uncached(family, from, to, &mut charging)?;
+        let load = || self.0.scan_uncached(family, from, to, &mut charging);
+        self.1.log_gate.pass(family, load)?;
         self.1.charge(0, 0)
     }
 }
@@ -312,7 +330,14 @@ mod tests {
     #[test]
     fn large_reads_of_index_rows_take_turns() {
         let budget = MemoryBudget::new(Plan::new(None, Some(512 * MIB)));
-        let meter = || Meter::new(budget.empty(Pool::Reads), Retains::Response, false);
+        let meter = || {
+            Meter::new(
+                budget.empty(Pool::Reads),
+                Retains::Response,
+                false,
+                LogGate::default(),
+            )
+        };
         let reads_all = |meter: &Meter| {
             (0..125_000).all(|_| meter.charge(meter.scan_cost(b"row", b""), 0).is_ok())
         };
@@ -323,7 +348,12 @@ mod tests {
     #[test]
     fn a_paged_read_may_scan_more_than_the_nodes_memory() {
         let budget = MemoryBudget::new(Plan::new(None, Some(256 * MIB)));
-        let meter = Meter::new(budget.empty(Pool::Reads), Retains::PAGE, false);
+        let meter = Meter::new(
+            budget.empty(Pool::Reads),
+            Retains::PAGE,
+            false,
+            LogGate::default(),
+        );
         assert!((1..1000).all(|scanned| meter.charge(MIB, scanned * MIB).is_ok()));
     }
 
@@ -331,7 +361,12 @@ mod tests {
     fn a_paged_read_reserves_whole_keys_beside_those_that_it_keeps() {
         let engine = MemoryEngine::default();
         let budget = MemoryBudget::new(Plan::new(None, Some(256 * MIB)));
-        let meter = Meter::new(budget.empty(Pool::Reads), Retains::PAGE, false);
+        let meter = Meter::new(
+            budget.empty(Pool::Reads),
+            Retains::PAGE,
+            false,
+            LogGate::default(),
+        );
         let read = Metered(&engine, &meter);
         read.reserve_memory(100 * MIB).unwrap();
         read.keep_memory(80 * MIB).unwrap();
@@ -355,7 +390,12 @@ mod tests {
         for ((head, runs), fits) in [(one, true), (many, false)] {
             let update = Bytes::from([head, runs.as_slice(), [0_u8].as_slice()].concat());
             let budget = MemoryBudget::new(Plan::new(None, Some(512 * MIB)));
-            let meter = Meter::new(budget.empty(Pool::Reads), Retains::Response, true);
+            let meter = Meter::new(
+                budget.empty(Pool::Reads),
+                Retains::Response,
+                true,
+                LogGate::default(),
+            );
             let read = Metered(&engine, &meter);
             let reader = Reader::open(&read, &collection, &key).unwrap();
             assert_eq!(
@@ -373,7 +413,12 @@ mod tests {
     #[test]
     fn many_small_results_fit_where_one_large_result_does_not() {
         let budget = MemoryBudget::new(Plan::new(None, Some(256 * MIB)));
-        let meter = Meter::new(budget.empty(Pool::Reads), Retains::Response, false);
+        let meter = Meter::new(
+            budget.empty(Pool::Reads),
+            Retains::Response,
+            false,
+            LogGate::default(),
+        );
         assert!((0..1000).all(|_| meter.charge(MIB, MIB).is_ok()));
         assert_eq!(budget.reserved_bytes(Pool::Reads), 48 * MIB);
         assert!(meter.charge(MIB, 200 * MIB).is_err());

@@ -181,9 +181,14 @@ fn of_family(settings: &Settings, family: Family) -> Options {
     let mut options = Options::default();
     options.set_block_based_table_factory(&table(settings, family));
 
-    // One family may fill half of all buffers; three more may wait to be flushed before its writers do.
+    // One family may fill half of all buffers. Its writers wait when too many await a flush, which a small node cannot afford:
+    // each buffer can exceed its size by a whole request.
     options.set_write_buffer_size((settings.memory.buffer_bytes / 2).max(1 << 20));
-    options.set_max_write_buffer_number(4);
+    options.set_max_write_buffer_number(match settings.memory.buffer_bytes >> 20 {
+        ..32 => 2,
+        32..48 => 3,
+        _ => 4,
+    });
     // A block counts in full once allocated, so one block for each family must stay well below the flush threshold.
     options.set_arena_block_size((settings.memory.buffer_bytes / 32).clamp(4 << 10, 256 << 10));
     if is_asked_in_vain(family) {
@@ -227,11 +232,13 @@ fn of_family(settings: &Settings, family: Family) -> Options {
             }
         }
     }
-    if settings.is_short_lived {
+    if settings.is_short_lived || family == Family::Arrival {
         // A scan or a compaction holds one block of every file on level 0, and a block is at least as long as its value.
         options.set_enable_blob_files(true);
         options.set_min_blob_size(LONG_VALUE_BYTES);
         options.set_blob_compression_type(DBCompressionType::Lz4);
+    }
+    if settings.is_short_lived {
         // Each buffer can exceed its size by a whole value.
         options.set_max_write_buffer_number(2);
     }

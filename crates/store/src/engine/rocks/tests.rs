@@ -533,6 +533,23 @@ fn long_commands_are_written_once_and_their_room_is_given_back() {
 }
 
 #[test]
+fn long_entries_stay_out_of_the_blocks_that_scans_hold_and_are_freed() {
+    let rig = RocksRig::new();
+    let engine = rig.engine();
+    let mut batch = Batch::new();
+    batch.put(Family::Arrival, &[1], &vec![1; 1 << 19]);
+    engine.commit(&batch).unwrap();
+    engine.flush().unwrap();
+    assert_eq!(blobs(rig.directory.path()).len(), 1);
+    let mut truncation = Batch::new();
+    truncation.delete_range(Family::Arrival, &[0], &[2]);
+    engine.commit(&truncation).unwrap();
+    engine.flush().unwrap();
+    engine.compact(Family::Arrival, b"", &[2]);
+    assert!(blobs(rig.restart().directory.path()).is_empty());
+}
+
+#[test]
 fn a_damaged_long_command_is_an_error_and_is_noted() {
     let rig = RocksRig::new();
     append_long(rig.engine(), 1);
