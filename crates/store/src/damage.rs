@@ -45,14 +45,14 @@ impl Spare {
 /// Notes a damaged table file. That of a checkpoint is a link to the directory's own.
 pub(crate) fn note(file: &Path) -> Option<()> {
     file.extension().filter(|end| *end == "sst")?;
-    let directory = file
-        .ancestors()
-        .find(|above| above.join(format::FILE).exists())?;
-    note_in(directory, file.file_name()?.to_str()?)
+    note_in(file, file.file_name()?.to_str()?)
 }
 
-/// Notes what is damaged in a directory, unless something is already.
-pub(crate) fn note_in(directory: &Path, what: &str) -> Option<()> {
+/// Notes what is damaged in the data directory at or above `path`, unless something is already.
+pub(crate) fn note_in(path: &Path, what: &str) -> Option<()> {
+    let directory = path
+        .ancestors()
+        .find(|above| above.join(format::FILE).exists())?;
     if noted(directory).is_some() {
         return Some(());
     }

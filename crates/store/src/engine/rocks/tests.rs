@@ -562,6 +562,22 @@ fn a_damaged_long_command_is_an_error_and_is_noted() {
 }
 
 #[test]
+fn a_damaged_long_entry_is_noted_when_a_checkpoint_reads_it() {
+    let rig = RocksRig::new();
+    let mut batch = Batch::new();
+    batch.put(Family::Arrival, &[1], &vec![1; 1 << 19]);
+    rig.engine().commit(&batch).unwrap();
+    rig.engine().flush().unwrap();
+    let (blob, mut bytes) = blobs(rig.directory.path()).pop_first().unwrap();
+    let checkpoint = rig.engine().checkpoint().unwrap();
+    assert!(checkpoint.get(Family::Arrival, &[1]).unwrap().unwrap() == vec![1; 1 << 19]);
+    bytes[1000] ^= 1;
+    fs::write(&blob, bytes).unwrap();
+    let error = checkpoint.get(Family::Arrival, &[1]).unwrap_err();
+    assert!(damage::noted(rig.directory.path()).is_some(), "{error}");
+}
+
+#[test]
 fn engines_share_one_bound_on_memory() {
     let settings = Settings {
         memory: Memory::new(1 << 20, 4 << 20),
