@@ -477,7 +477,7 @@ impl Feed {
             };
             let is_maintenance = !is_change(entry, operation, &catalog);
             chunk.lines.push(Line {
-                key: Some(operation.key.clone()),
+                key: Some(detached(&operation.key)),
                 dot: Some(entry.version_dot()),
                 operation: (self.filter.writes && !is_maintenance)
                     .then(|| Arc::new(operation.clone())),
@@ -583,6 +583,11 @@ impl Line {
             is_maintenance: false,
         }
     }
+}
+
+/// A decoded key shares its entry's buffer, so a clone would keep the whole entry in memory until the line is sent.
+fn detached(key: &Key) -> Key {
+    key.as_str().parse().expect("a copy of a key is valid")
 }
 
 fn is_change(entry: &Entry, operation: &Operation, catalog: &Catalog) -> bool {
