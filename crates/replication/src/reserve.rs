@@ -61,9 +61,9 @@ impl Reserve {
         if self.other_bytes > OTHER_BYTES_MAX {
             return false;
         }
-        let purpose = frame
-            .clone()
-            .read(|entry| self.purpose(entry))
+        // `EntryFrame::read` would omit the operations of a large entry.
+        let purpose = wire::decode_entry(frame.bytes())
+            .map(|entry| self.purpose(&entry))
             .unwrap_or_default();
         if purpose != Purpose::Other {
             self.wanted.insert(dot);
