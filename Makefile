@@ -59,13 +59,17 @@ build: setup ## build the atoll binary and the kubectl plugin (dev profile)
 	@ln -sf atoll "$(CARGO_TARGET_DIR)/debug/kubectl-atoll"
 
 PROFILE ?= release
-PROFILE_DIR := $(CARGO_TARGET_DIR)/$(patsubst dev,debug,$(PROFILE))
+WITH_PGO := $(filter-out 0 no,$(PGO))
+PROFILE_DIR := $(CARGO_TARGET_DIR)/$(if $(WITH_PGO),pgo/)$(patsubst dev,debug,$(PROFILE))
 PROFILE_ENV := $(if $(filter release,$(PROFILE)),$(PLAIN_ENV))
 BINARY := $(PROFILE_DIR)/atoll
 
-binary: setup ## build the binary that bench, image and release use, and print its path; PROFILE=release|thin|dev
+binary: setup ## build the binary that bench, image and release use, and print its path; PROFILE=release|thin|dev PGO=1
 	$(if $(filter dev thin release,$(PROFILE)),,$(error unknown PROFILE "$(PROFILE)". Use dev, thin or release))
-ifeq ($(PROFILE),dev)
+ifneq ($(WITH_PGO),)
+	$(if $(filter dev,$(PROFILE)),$(error PGO needs PROFILE=release or PROFILE=thin))
+	$(PROFILE_ENV) python3 scripts/pgo.py $(PROFILE)
+else ifeq ($(PROFILE),dev)
 	$(CARGO_BUILD) --bin atoll
 else
 	$(PROFILE_ENV) cargo build --locked --package atoll --profile $(PROFILE)
@@ -266,7 +270,7 @@ mixed-%: build
 
 guard: ## fail if common operations cost more instructions or stored records than in the last release; AGAINST=program GUARD_ARGS="…"
 	command -v valgrind >/dev/null || sh scripts/setup.sh --install valgrind
-	$(MAKE) --no-print-directory binary PROFILE=thin
+	$(MAKE) --no-print-directory binary PROFILE=thin PGO=no
 	baseline="$(or $(AGAINST),$$(e2e/mixed/build.sh $(lastword $(FROM)) thin))" && \
 		python3 bench/guard.py "$$baseline" "$(CARGO_TARGET_DIR)/thin/atoll" $(GUARD_ARGS)
 

@@ -13,6 +13,8 @@ import tempfile
 from collections import Counter
 from pathlib import Path
 
+from llvm import llvm_tool
+
 SCRIPT = Path(__file__).resolve()
 ROOT = SCRIPT.parent.parent
 SCENARIOS = [["features"], ["seeded", "--schedules", "20"], ["absence", "--schedules", "20"]]
@@ -42,15 +44,6 @@ def main(detailed_crates: list[str]) -> None:
         print(f"{crate:20} {1 - missed[crate].total() / count:6.1%} of {count} lines")
         for name, uncovered in missed[crate].most_common(FILES_LISTED if crate in detailed_crates else 0):
             print(f"    {uncovered:5} not run in {name}")
-
-
-def llvm_tool(name: str) -> str:
-    """The path of an LLVM program that reads this compiler's profile format."""
-    major = output("rustc", "-vV").split("LLVM version: ")[1].split(".")[0]
-    directory = output("env", "PREBUILT=yes", "scripts/prebuilt.sh", f"llvm-tools-{major}={major}")
-    if not directory:
-        sys.exit("coverage: cannot install LLVM from conda-forge, which needs micromamba and x86-64 Linux")
-    return f"{directory}/bin/{name}-{major}"
 
 
 def output(*command: str) -> str:

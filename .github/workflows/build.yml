@@ -15,13 +15,20 @@ jobs:
         # The Linux runners determine the minimum glibc version: docs/develop/releasing.md.
         machine: [ubuntu-22.04, ubuntu-22.04-arm, macos-15]
     runs-on: ${{ matrix.machine }}
-    timeout-minutes: 120
+    timeout-minutes: 240
+    env:
+      CARGO_TARGET_DIR: ${{ github.workspace }}/target
+      PGO: ${{ matrix.machine == 'ubuntu-22.04' && 'yes' || 'no' }}
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
       - uses: ./.github/actions/rust
-      - run: make setup
-      - run: cargo build --locked --release --package atoll
-      - run: python3 scripts/release.py program dist target/release/atoll --max-glibc 2.35
+      - if: env.PGO == 'yes'
+        uses: ./.github/actions/tools
+      - name: Build and package
+        shell: bash
+        run: |
+          binary=$(make -s binary | tail -n 1)
+          python3 scripts/release.py program dist "$binary" --max-glibc 2.35
       - name: Run the demo from the archive
         run: |
           tar -xf dist/atoll-*.tar.gz -C "$RUNNER_TEMP"
