@@ -1,10 +1,12 @@
-//! What a region keeps of the copies that repairs replace.
+//! What repairs replace, and what a region keeps of those copies.
 
 use atoll_core::{Level, Policy, Slot, UpdateDelete};
-use atoll_store::compare::Repair;
+use atoll_store::compare::{self, Records, Repair};
+use atoll_store::engine::{Batch, Family, cached, prefix_end};
 use atoll_store::records::difference::{self, Difference, KEPT_MAX, SlotCopy};
 use atoll_store::records::{slot, slot_key, unlogged};
-use atoll_store::{Command, Upkeep, query};
+use atoll_store::{Command, Region, Upkeep, query};
+use bytes::Bytes;
 
 use super::commands::{all_types, at, configure, intent, key, name, put};
 use super::regions::Regions;
@@ -95,4 +97,47 @@ fn other_regions_learn_of_a_repair_only_if_a_wrong_copy_was_readable() {
         });
         assert_eq!(found, [is_announced, is_announced, false]);
     }
+}
+
+#[test]
+fn corruption_on_disk_is_found_and_repaired_while_the_cache_has_an_intact_copy() {
+    let mut regions = Regions::announced(1);
+    let level = Level::NEWEST;
+    regions.apply(0, Command::Level { now: at(1), level });
+    regions.change(0, 2, ("r", "k"), put("1"));
+    let disk = regions.seats[0].engine().clone();
+    let engine = cached(disk.clone(), 1 << 20);
+    let mut region = Region::open(engine.clone()).unwrap().unwrap();
+    let (_, right) = query::slots(&*engine, &name("r"), &key("k"))
+        .unwrap()
+        .remove(0);
+
+    let place = Bytes::from(slot_key::key_prefix(&name("r"), &key("k")));
+    let intact: Bytes = disk.get(Family::State, &place).unwrap().unwrap();
+    let (mut corrupt, mut batch) = (intact.to_vec(), Batch::new());
+    *corrupt.last_mut().unwrap() ^= 1;
+    batch.put(Family::State, &place, &corrupt);
+    disk.commit(&batch).unwrap();
+    assert_eq!(engine.get(Family::State, &place).unwrap().unwrap(), intact);
+
+    // The cache could serve this range, because it lies within one key.
+    let end = Bytes::from(prefix_end(&place).unwrap());
+    let records = engine.snapshot(|read| Records::read(read, place.clone(), end).unwrap());
+    assert!(records.decode().unwrap().is_damaged());
+
+    let repair = Command::Upkeep(Upkeep::Repair(Repair {
+        discounts: None,
+        vector: regions.applied(0).into(),
+        differences: vec![Difference {
+            slot: place.clone(),
+            found_ms: 0,
+            copies: vec![SlotCopy {
+                nodes: Vec::new(),
+                record: compare::canonical(&right).into(),
+                is_right: true,
+            }],
+        }],
+    }));
+    region.apply(&[repair], Bytes::new()).unwrap();
+    assert_eq!(disk.get(Family::State, &place).unwrap().unwrap(), intact);
 }
