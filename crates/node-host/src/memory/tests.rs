@@ -87,6 +87,17 @@ fn requests_that_exceed_different_pools_do_not_run_together() {
     assert_eq!(read(), Ok(()));
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_request_that_may_wait_does_not_overcommit_the_node() {
+    let budget = limited(512);
+    let write = budget.admit_now(Pool::Requests, 256 * MIB).unwrap();
+    let read = budget.admit(Pool::Reads, 256 * MIB).await;
+    assert_eq!(read.unwrap_err(), MemoryError::Busy);
+    assert_eq!(budget.reserved_bytes(Pool::Reads), 0);
+    drop(write);
+    assert!(budget.admit(Pool::Reads, 256 * MIB).await.is_ok());
+}
+
 #[tokio::test]
 async fn the_largest_upload_succeeds_beside_a_stalled_one() {
     let budget = limited(512);
