@@ -327,17 +327,19 @@ mod tests {
 
     const MIB: usize = 1 << 20;
 
+    fn limited(limit_mib: usize) -> MemoryBudget {
+        MemoryBudget::new(Plan::new(None, Some(limit_mib * MIB)))
+    }
+
+    fn meter_of(budget: &MemoryBudget, retains: Retains, may_borrow: bool) -> Meter {
+        let reservation: Reservation = budget.empty(Pool::Reads);
+        Meter::new(reservation, retains, may_borrow, LogGate::default())
+    }
+
     #[test]
     fn large_reads_of_index_rows_take_turns() {
-        let budget = MemoryBudget::new(Plan::new(None, Some(512 * MIB)));
-        let meter = || {
-            Meter::new(
-                budget.empty(Pool::Reads),
-                Retains::Response,
-                false,
-                LogGate::default(),
-            )
-        };
+        let budget = limited(512);
+        let meter = || meter_of(&budget, Retains::Response, false);
         let reads_all = |meter: &Meter| {
             (0..125_000).all(|_| meter.charge(meter.scan_cost(b"row", b""), 0).is_ok())
         };
@@ -347,26 +349,16 @@ mod tests {
 
     #[test]
     fn a_paged_read_may_scan_more_than_the_nodes_memory() {
-        let budget = MemoryBudget::new(Plan::new(None, Some(256 * MIB)));
-        let meter = Meter::new(
-            budget.empty(Pool::Reads),
-            Retains::PAGE,
-            false,
-            LogGate::default(),
-        );
+        let budget = limited(256);
+        let meter = meter_of(&budget, Retains::PAGE, false);
         assert!((1..1000).all(|scanned| meter.charge(MIB, scanned * MIB).is_ok()));
     }
 
     #[test]
     fn a_paged_read_reserves_whole_keys_beside_those_that_it_keeps() {
         let engine = MemoryEngine::default();
-        let budget = MemoryBudget::new(Plan::new(None, Some(256 * MIB)));
-        let meter = Meter::new(
-            budget.empty(Pool::Reads),
-            Retains::PAGE,
-            false,
-            LogGate::default(),
-        );
+        let budget = limited(256);
+        let meter = meter_of(&budget, Retains::PAGE, false);
         let read = Metered(&engine, &meter);
         read.reserve_memory(100 * MIB).unwrap();
         read.keep_memory(80 * MIB).unwrap();
@@ -389,13 +381,8 @@ mod tests {
         );
         for ((head, runs), fits) in [(one, true), (many, false)] {
             let update = Bytes::from([head, runs.as_slice(), [0_u8].as_slice()].concat());
-            let budget = MemoryBudget::new(Plan::new(None, Some(512 * MIB)));
-            let meter = Meter::new(
-                budget.empty(Pool::Reads),
-                Retains::Response,
-                true,
-                LogGate::default(),
-            );
+            let budget = limited(512);
+            let meter = meter_of(&budget, Retains::Response, true);
             let read = Metered(&engine, &meter);
             let reader = Reader::open(&read, &collection, &key).unwrap();
             assert_eq!(
@@ -412,13 +399,8 @@ mod tests {
 
     #[test]
     fn many_small_results_fit_where_one_large_result_does_not() {
-        let budget = MemoryBudget::new(Plan::new(None, Some(256 * MIB)));
-        let meter = Meter::new(
-            budget.empty(Pool::Reads),
-            Retains::Response,
-            false,
-            LogGate::default(),
-        );
+        let budget = limited(256);
+        let meter = meter_of(&budget, Retains::Response, false);
         assert!((0..1000).all(|_| meter.charge(MIB, MIB).is_ok()));
         assert_eq!(budget.reserved_bytes(Pool::Reads), 48 * MIB);
         assert!(meter.charge(MIB, 200 * MIB).is_err());
