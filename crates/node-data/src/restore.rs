@@ -5,6 +5,7 @@
 
 mod databases;
 mod large_keys;
+mod leading;
 mod live_state;
 pub mod restoring;
 mod reverting;

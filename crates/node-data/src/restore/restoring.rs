@@ -18,6 +18,7 @@ use atoll_store::query::{self, PageBounds, Slots};
 use atoll_store::{Catalog, StoreError, kinds, restore};
 
 use super::large_keys::{self, LOOKS_INCOMPLETE};
+use super::leading;
 use super::live_state;
 use super::reverting::{self, Change, Newer, Shown};
 use super::scratch::Scratch;
@@ -89,15 +90,16 @@ pub fn begin(data: &Data, request: RestoreRequest, options: JobOptions) -> Resul
                 than: (*inner.raft().published.vector()).clone(),
                 after_ms: request.keep_after.map_or(u64::MAX, Moment::as_millis),
             };
-            Ok(Restore {
+            let restore = Restore {
                 data: data.as_node(),
                 request,
                 options,
                 collections,
                 newer,
                 job,
-            }
-            .run(url))
+            };
+            let leadership = inner.raft().group.leadership();
+            Ok(leading::run(leadership, restore.run(url).boxed()))
         },
     )
 }
@@ -319,10 +321,7 @@ impl Restore {
     pub(super) fn check_leads(&self) -> Result<(), Failure> {
         let inner = self.data.node();
         if !inner.raft().group.leads() || inner.raft().published.is_recovering() {
-            return Err(Failure::new(
-                Reason::NoLeader,
-                "this node is no longer the region's leader; repeat the request to continue on the new leader",
-            ));
+            return Err(leading::not_leader());
         }
         Ok(())
     }
