@@ -5,7 +5,7 @@ use std::fs::{File, OpenOptions};
 use std::io::{BufRead as _, BufReader, BufWriter, Write as _};
 use std::path::{Path, PathBuf};
 
-use atoll_api::http::{KeyItem, ListPage, ListQuery, RawJson};
+use atoll_api::http::{KeyItem, ListPage, ListQuery, RawJson, Reason};
 use atoll_api::manifest::DataType;
 use atoll_client::{Client, ReadOptions};
 
@@ -131,14 +131,25 @@ impl Export {
         query.start = resume_at.or_else(|| self.start.clone());
         (query.values, query.deleted) = (!are_texts, self.with_deleted);
         loop {
+            let listed = client
+                .list(&self.collection, &query, &ReadOptions::default())
+                .await;
             let ListPage {
                 items,
                 deleted,
                 next,
                 ..
-            } = client
-                .list(&self.collection, &query, &ReadOptions::default())
-                .await?;
+            } = match listed {
+                Err(error) if query.values && error.reason() == Some(Reason::TooLarge) => {
+                    query.start =
+                        Box::pin(self.key_by_key(client, query.clone(), &mut write)).await?;
+                    if query.start.is_none() {
+                        return Ok(());
+                    }
+                    continue;
+                }
+                listed => listed?,
+            };
             if are_texts {
                 for item in items {
                     write(
@@ -156,6 +167,28 @@ impl Export {
             }
             query.start = next;
         }
+    }
+
+    /// Writes a page that exceeds the node's memory, without loading its deleted keys. Returns the start of the next page.
+    async fn key_by_key(
+        &self,
+        client: &Client,
+        mut query: ListQuery,
+        write: &mut impl FnMut(&[KeyItem], &[String]) -> Result<(), Failure>,
+    ) -> Result<Option<String>, Failure> {
+        let options = ReadOptions::default();
+        query.values = false;
+        let names: ListPage = client.list(&self.collection, &query, &options).await?;
+        query.values = true;
+        for KeyItem { key, .. } in names.items {
+            (query.start, query.end) = (Some(key.clone()), Some(format!("{key}\0")));
+            let listed = client.list(&self.collection, &query, &options).await;
+            let page: ListPage = listed.map_err(|error| {
+                Failure::from(error).during(format!("cannot export the key {key:?}"))
+            })?;
+            write(&page.items, &page.deleted)?;
+        }
+        Ok(names.next)
     }
 
     /// Documents come in the order of their changes, so a database that was interrupted is written again.

@@ -193,7 +193,7 @@ async fn a_partly_restored_key_fails_every_restore_until_it_is_complete() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_restore_names_the_memory_that_a_key_needs() {
+async fn an_export_and_a_restore_name_the_memory_that_a_key_needs() {
     let bucket = Bucket::start("file").unwrap();
     let backup = format!("backup: {{to: '{}'}}", bucket.url("crm"));
     let limit = [("ATOLL_MEMORY_LIMIT".to_owned(), "160Mi".to_owned())];
@@ -206,12 +206,21 @@ async fn a_restore_names_the_memory_that_a_key_needs() {
             ))
             .await;
     }
-    store
-        .play("settle\n atoll backup create good\n eu DELETE c/keys/k\n settle")
-        .await;
-    let words = Vec::from_iter("restore --backup good --collection c --mode AsOf".split(' '));
-    let output = store.dev.run(&words);
-    assert!(!output.status.success());
-    let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-    assert!(text.contains("needs a node with at least"), "{text}");
+    let rejected = |command: &str| -> String {
+        let words = Vec::from_iter(command.split(' '));
+        let output = store.dev.run(&words);
+        assert!(!output.status.success());
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(text.contains("needs a node with at least"), "{text}");
+        text
+    };
+    store.ok(r#"eu POST c/keys/a/ops {"put":{"f":1}}"#).await;
+    store.play("settle\n atoll backup create good").await;
+    let text: String = rejected("export c");
+    assert!(text.starts_with(r#"{"key":"a","#), "{text}");
+    assert!(text.contains(r#"cannot export the key "k""#), "{text}");
+
+    store.play("eu DELETE c/keys/k\n settle").await;
+    assert_eq!(store.atoll("export c").lines().count(), 1);
+    rejected("restore --backup good --collection c --mode AsOf");
 }
