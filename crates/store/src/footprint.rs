@@ -4,7 +4,7 @@
 
 use atoll_core::content::Content;
 use atoll_core::counter::Discount;
-use atoll_core::{DataType, Path, Slot};
+use atoll_core::{DataType, Dot, Path, Slot};
 
 /// A page takes no further key beyond this, so that pages of small keys fit into a small node.
 pub(crate) const PAGE_BYTES_MAX: usize = 96 << 20;
@@ -13,6 +13,8 @@ const ALLOCATION_BYTES: usize = 64;
 const LINEAGE_BYTES: usize = 160;
 /// Text is rendered, and then put into the response, whose buffer is copied when it grows.
 const TEXT_COPIES: usize = 3;
+/// Replaces [`rendering_bytes`] for a flat Document, which needs neither inner tree nodes nor a copy of its slots.
+const FLAT_RENDERING_BYTES: usize = 448;
 
 /// The memory for the keys that were loaded so far.
 #[derive(Clone, Copy, Default)]
@@ -33,6 +35,8 @@ struct CurrentKey {
     /// The root of a Document hides its fields.
     has_deleted_root: bool,
     has_live_slot: bool,
+    /// See [`flat_birth`].
+    flat_birth: Option<Dot>,
 }
 
 impl Footprint {
@@ -42,6 +46,7 @@ impl Footprint {
 
     pub(crate) fn add(&mut self, data_type: DataType, path: &Path, slot: &Slot, record: &[u8]) {
         let (name, key) = (path.as_bytes(), &mut self.key);
+        key.flat_birth = flat_birth(key, path, slot);
         key.slots += 1;
         key.pending_text_bytes += text_bytes(name) + value_text_bytes(data_type, slot);
         key.has_deleted_root |=
@@ -50,7 +55,11 @@ impl Footprint {
         self.held_bytes += slot_bytes(slot) + name.len() + record.len();
         let temporary_bytes: usize = if key.has_live_slot && !key.has_deleted_root {
             self.held_bytes += std::mem::take(&mut key.pending_text_bytes);
-            rendering_bytes(data_type)
+            if data_type == DataType::Document && key.flat_birth.is_some() {
+                FLAT_RENDERING_BYTES
+            } else {
+                rendering_bytes(data_type)
+            }
         } else {
             size_of::<(Path, Slot)>()
         };
@@ -60,6 +69,24 @@ impl Footprint {
     pub(crate) fn bytes(&self) -> usize {
         self.held_bytes + self.rendering_bytes_max
     }
+}
+
+/// The birth of a Document that is still flat with this next slot: it has no nested fields, siblings or hidden versions.
+fn flat_birth(key: &CurrentKey, path: &Path, slot: &Slot) -> Option<Dot> {
+    let [version] = slot.siblings.as_slice() else {
+        return None;
+    };
+    if slot.has_retracted() {
+        return None;
+    }
+    if key.slots == 0 && path.is_root() && version.content == Content::Object {
+        return version.provenance.births.iter().next();
+    }
+    let birth: Dot = key.flat_birth?;
+    let belongs: bool = version.provenance.lineage.as_ref()?.known.covers(birth);
+    // Each segment of a path ends with these bytes.
+    let name: &[u8] = path.as_bytes().strip_suffix(&[0_u8, 1])?;
+    (belongs && !name.contains(&0)).then_some(birth)
 }
 
 /// The memory of decoded slots, without their [paths and values](crate::query::size_of).

@@ -12,7 +12,7 @@ use atoll_store::query::{PageBounds, Slots};
 use atoll_store::scan::Scan;
 use atoll_store::{StoreError, kinds};
 
-use super::commands::{intent, key, name, ops, put};
+use super::commands::{intent, key, name, ops, patch, put};
 use super::large::regions_with;
 
 const DECODED_BYTES: usize = size_of::<Slot>() + size_of::<Version>();
@@ -36,18 +36,16 @@ fn deleted_fields_count_as_decoded() {
 #[test]
 fn a_deleted_key_needs_no_memory_for_rendering() {
     let fields = Vec::from_iter((0..500_u32).map(|n| format!(r#""f{n}": 1"#))).join(",");
-    let mut regions = regions_with(2, Level::NEWEST, UpdateDelete::UpdateWins);
-    let [present, deleted] = [put(&format!("{{{fields}}}")), Action::Delete].map(|action| {
-        regions.write(0, 1, &[intent("d", "k", action)]);
-        let (seat, collection) = (&regions.seats[0], name("d"));
-        let lens = seat.region().catalog().lens(&collection).unwrap();
-        let fits = |field_bytes: &usize| {
-            let read = Limited(&**seat.engine(), 500 * field_bytes);
-            is_served(kinds::page(&read, &lens, &bounds(false)))
-        };
-        (0..5000_usize).step_by(100).find(fits).unwrap()
-    });
+    let [present, deleted] = bytes_per_field([put(&format!("{{{fields}}}")), Action::Delete]);
     assert!(deleted + 200 <= present, "{deleted} and {present}");
+}
+
+#[test]
+fn a_flat_document_needs_less_than_one_with_nested_fields() {
+    let fields = Vec::from_iter((0..500_u32).map(|n| format!(r#""f{n}": 1"#))).join(",");
+    let wide = put(&format!("{{{fields}}}"));
+    let [flat, nested] = bytes_per_field([wide, patch(r#"{"z": {"a": 1}}"#)]);
+    assert!(flat + 300 <= nested, "{flat} and {nested}");
 }
 
 #[test]
@@ -79,6 +77,21 @@ fn a_page_counts_only_the_keys_that_match() {
         let page = Scan::new(&predicate, usize::MAX).page(&read, &lens, &bounds(false));
         assert_eq!(is_served(page), !is_match);
     }
+}
+
+/// What listing a Document of 500 fields needs after each write, rounded up to 100 bytes.
+fn bytes_per_field(writes: [Action; 2]) -> [usize; 2] {
+    let mut regions = regions_with(2, Level::NEWEST, UpdateDelete::UpdateWins);
+    writes.map(|action| {
+        regions.write(0, 1, &[intent("d", "k", action)]);
+        let (seat, collection) = (&regions.seats[0], name("d"));
+        let lens = seat.region().catalog().lens(&collection).unwrap();
+        let fits = |field_bytes: &usize| {
+            let read = Limited(&**seat.engine(), 500 * field_bytes);
+            is_served(kinds::page(&read, &lens, &bounds(false)))
+        };
+        (0..5000_usize).step_by(100).find(fits).unwrap()
+    })
 }
 
 /// Reading the key needs more than `bytes`, and less than ten times as much. Listing its name needs less.
