@@ -1,6 +1,7 @@
 //! Every node compares its slots with another's all the time: followers with their leader, leaders with the next region.
 //! What differs goes to the leader, which [judges](judging) it. See docs/develop/comparing.md.
 
+mod discounts;
 pub(crate) mod judging;
 
 use std::collections::BTreeMap;

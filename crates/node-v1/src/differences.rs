@@ -110,7 +110,7 @@ pub(super) async fn compare(http: V1, request: Request) -> Answer {
             judged
                 .differences
                 .iter()
-                .map(|(one, wrong)| show(&catalog, one, wrong.contains(&node.replica()))),
+                .map(|(one, _)| show(&catalog, one, !judged.unrepaired.contains(&one.slot))),
         );
         range.from = judged.to;
     }

@@ -72,6 +72,9 @@ pub struct Repair {
     /// If set, the command only stages this [page](Records::read_discounts) for a later repair. From level 10.
     #[prost(message, optional, boxed, tag = "3")]
     pub discounts: Option<Box<Records>>,
+    /// The entries that all copies had before they were [advanced](Excerpt::advance) to `vector`. `None` means `vector`.
+    #[prost(message, optional, tag = "4")]
+    pub read_at: Option<pb::Vector>,
 }
 
 /// A range of slots at one vector, decoded.
@@ -280,7 +283,7 @@ impl Excerpt {
         self.slots.split_off(to);
     }
 
-    /// Applies the entries of a later vector, all of which the log has to have.
+    /// Applies the entries of a later vector, all of which the log has to have. Derives no discounts from their twins.
     ///
     /// # Errors
     /// When the log cannot be read, or no longer reaches back.

@@ -633,7 +633,10 @@ impl WriteState for Transaction<'_> {
     fn put_counter(&mut self, at: &SlotName, mut slot: Slot) -> Result<(), StoreError> {
         // Corrupt floors must not remove any record.
         if slot.is_damaged {
-            self.stage_new_discounts(at, &mut slot.counter)?;
+            if self.moves_discounts {
+                // The repair supplies the discounts, so the slot need not grow.
+                slot.counter.discounts = self.slot(at)?.counter.discounts;
+            }
         } else if !self.update_discounts(at, &mut slot.counter)? {
             slot.is_damaged = true;
             self.damage().check(&slot_key::encode(at), &slot)?;

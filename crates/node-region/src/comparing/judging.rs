@@ -14,7 +14,7 @@ use atoll_replication::comparing::{self, Vote};
 use atoll_store::compare::{self, Excerpt, Records, Repair};
 use atoll_store::engine::Read;
 use atoll_store::records::difference::{Difference, KEPT_MAX, SlotCopy};
-use atoll_store::records::{slot, slot_key};
+use atoll_store::records::{pending_repair, slot, slot_key};
 use atoll_store::{StoreError, Upkeep, query};
 
 use super::Comparing;
@@ -40,6 +40,8 @@ pub struct Judged {
     pub silent: Vec<ReplicaId>,
     /// Each with the regions that have another copy than the right one; none where no copy is known to be right.
     pub differences: Vec<(Difference, Vec<ReplicaId>)>,
+    /// The slots of the differences that this region has not repaired.
+    pub unrepaired: BTreeSet<Bytes>,
     /// For each slot whose right copy has its discounts in separate records: the nodes with that copy, and their regions.
     discount_sources: BTreeMap<Bytes, Vec<(String, ReplicaId)>>,
 }
@@ -100,12 +102,37 @@ pub(crate) async fn drive(inner: Arc<Comparing>) {
 
 impl Comparing {
     /// Judges the first slots of a range.
-    pub async fn judge(&self, range: Range) -> Result<Judged, String> {
+    pub async fn judge(&self, mut range: Range) -> Result<Judged, String> {
+        let mut judged: Judged = Box::pin(self.judge_once(range.clone())).await?;
+        let me: ReplicaId = self.raft.replica();
+        // In a busy region, the repair of a counter takes two attempts.
+        let is_postponed: bool = judged
+            .differences
+            .iter()
+            .any(|(one, wrong)| wrong.contains(&me) && judged.unrepaired.contains(&one.slot));
+        if is_postponed {
+            range.to.clone_from(&judged.to);
+            let again: Judged = Box::pin(self.judge_once(range)).await?;
+            for (one, wrong) in &judged.differences {
+                if wrong.contains(&me)
+                    && one.slot < again.to
+                    && !again.unrepaired.contains(&one.slot)
+                {
+                    judged.unrepaired.remove(&one.slot);
+                }
+            }
+        }
+        Ok(judged)
+    }
+
+    async fn judge_once(&self, range: Range) -> Result<Judged, String> {
         if !self.raft.group.leads() || !self.can_compare() || !self.rollback.is_sure_of_its_past() {
             return Err("cannot compare data: this region's data may be incomplete".into());
         }
         let (catalog, me) = (self.raft.catalog(), self.raft.replica());
         let members = super::with_data(&catalog);
+        // Every node applies at least these entries before it responds.
+        let read_at: VersionVector = (*self.raft.vector()).clone();
         let mut answers = self
             .ask_all(
                 members.iter().map(|member| &member.region),
@@ -123,25 +150,21 @@ impl Comparing {
             range.clone(),
             self.host.clock.wall_ms(),
         );
-        let ((judged, vector), _) = self
+        let ((mut judged, vector), _) = self
             .timed(move |read| {
                 let (witnesses, vector) = at_one_vector(read, own, asked, answers)?;
                 Ok((weigh(&witnesses, &members, now_ms), vector))
             })
             .await?;
-        self.act_on(
-            &Range {
-                from: range.from,
-                to: judged.to.clone(),
-            },
-            &judged,
-            &vector,
-        )
-        .await?;
+        let covered = Range {
+            from: range.from,
+            to: judged.to.clone(),
+        };
+        judged.unrepaired = self.act_on(&covered, &judged, &vector, &read_at).await?;
         Ok(judged)
     }
 
-    async fn ask_all(
+    pub(super) async fn ask_all(
         &self,
         regions: impl Iterator<Item = &RegionName>,
         range: &Range,
@@ -196,16 +219,18 @@ impl Comparing {
         answers
     }
 
+    /// Returns the slots that it has not repaired.
     async fn act_on(
         &self,
         range: &Range,
         judged: &Judged,
         vector: &VersionVector,
-    ) -> Result<(), String> {
+        read_at: &VersionVector,
+    ) -> Result<BTreeSet<Bytes>, String> {
         let (me, mut repaired, mut open, mut others) = (
             self.raft.replica(),
-            Vec::new(),
-            Vec::new(),
+            Vec::<Difference>::new(),
+            Vec::<Difference>::new(),
             BTreeSet::<ReplicaId>::new(),
         );
         for (difference, wrong) in &judged.differences {
@@ -239,12 +264,18 @@ impl Comparing {
             self.raft
                 .step(Upkeep::Repair(Repair {
                     vector: vector.into(),
-                    differences: repaired,
+                    differences: repaired.clone(),
                     discounts: None,
+                    read_at: Some(read_at.into()),
                 }))
                 .await?;
             self.count_repaired().await;
+            let (pending, _) = self
+                .timed(move |read| still_pending(read, repaired))
+                .await?;
+            open.extend(pending);
         }
+        let unrepaired: BTreeSet<Bytes> = open.iter().map(|one| one.slot.clone()).collect();
         {
             let mut found = self.found();
             found
@@ -268,65 +299,7 @@ impl Comparing {
             )
             .await;
         }
-        Ok(())
-    }
-
-    /// Gives all nodes of this region the discounts that the repair of a slot needs, one page at a time.
-    async fn stage_discounts(
-        &self,
-        of: &Bytes,
-        sources: &[(String, ReplicaId)],
-    ) -> Result<(), String> {
-        let mut problem = String::new();
-        for source in sources {
-            match self.stage_from(of, source).await {
-                Ok(()) => return Ok(()),
-                Err(why) => problem = why,
-            }
-        }
-        Err(problem)
-    }
-
-    async fn stage_from(&self, of: &Bytes, source: &(String, ReplicaId)) -> Result<(), String> {
-        let mut range = Range {
-            from: Bytes::new(),
-            to: compare::END,
-        };
-        while range.from < range.to {
-            let page: Records = self.fetch_discounts(of.clone(), &range, source).await?;
-            // The page omits what the source's resets have covered.
-            self.reach_vector(page.vector.clone()).await?;
-            range.from.clone_from(&page.to);
-            let staging = Repair {
-                discounts: Some(Box::new(page)),
-                ..Repair::default()
-            };
-            self.raft.step(Upkeep::Repair(staging)).await?;
-        }
-        Ok(())
-    }
-
-    async fn fetch_discounts(
-        &self,
-        of: Bytes,
-        range: &Range,
-        source: &(String, ReplicaId),
-    ) -> Result<Records, String> {
-        let (node, replica): (&String, ReplicaId) = (&source.0, source.1);
-        if replica == self.raft.replica() && *node == self.raft.me.name {
-            let from: Bytes = range.from.clone();
-            let (page, _) = self
-                .timed(move |read| Records::read_discounts(read, &of, from))
-                .await?;
-            return Ok(page);
-        }
-        let region: Option<RegionName> = self.raft.catalog().regions.name(replica).cloned();
-        let answers: Vec<Answer> = self.ask_all(region.iter(), range, of).await;
-        answers
-            .into_iter()
-            .find(|answer| answer.node == *node && answer.replica == replica.0)
-            .map(|answer| answer.records)
-            .ok_or_else(|| format!("node {node} is unreachable, or its records are corrupt"))
+        Ok(unrepaired)
     }
 
     /// One that does not hear it comes to these slots by itself.
@@ -337,6 +310,19 @@ impl Comparing {
         )
         .await;
     }
+}
+
+fn still_pending(
+    read: &dyn Read,
+    proposed: Vec<Difference>,
+) -> Result<Vec<Difference>, StoreError> {
+    let mut pending = Vec::<Difference>::new();
+    for one in proposed {
+        if pending_repair::exists(read, &one.slot)? {
+            pending.push(one);
+        }
+    }
+    Ok(pending)
 }
 
 /// This node's slots and those of the answers, all with the entries of this snapshot, and all ending alike.
@@ -390,6 +376,7 @@ fn weigh(witnesses: &[Witness], members: &[ReplicaId], now_ms: u64) -> Judged {
             .filter(|member| witnesses.iter().all(|witness| witness.region != *member))
             .collect(),
         differences: Vec::new(),
+        unrepaired: BTreeSet::new(),
         discount_sources: BTreeMap::new(),
     };
     let (keys, empty, mut bytes): (BTreeSet<&Bytes>, _, _) = (

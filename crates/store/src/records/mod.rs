@@ -28,6 +28,7 @@ pub mod ledger_values;
 pub mod level;
 pub mod log_index;
 pub mod numbers;
+pub mod pending_repair;
 mod provenance;
 pub mod recovery;
 pub(crate) mod resolved;

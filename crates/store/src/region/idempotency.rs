@@ -160,6 +160,7 @@ impl Work<'_> {
         before: Timestamp,
         keys_max: u64,
     ) -> Result<(), StoreError> {
+        self.forget_pending_repairs(before)?;
         let retention = Retention::of(&self.catalog, &self.retained, &self.next.stable);
         let (kept, stable) = (self.next.idempotency_keys, &self.next.stable);
         self.tx

@@ -1,14 +1,15 @@
 //! Puts the right copies in place of slots that differed ([`crate::compare`]). A node that has them already changes nothing.
 
 use atoll_core::state::{ReadState, WriteState};
-use atoll_core::{Entry, Level, Slot, VersionVector};
+use atoll_core::{Entry, Level, Slot, Timestamp, VersionVector};
 
 use super::Work;
 use super::fields::Writer;
-use crate::compare::{self, Repair};
+use crate::compare::{self, Excerpt, Repair};
 use crate::engine::Family;
 use crate::error::StoreError;
-use crate::records::{difference, discounts, slot, slot_key};
+use crate::records::difference::{self, Difference};
+use crate::records::{discounts, pending_repair, slot, slot_key};
 
 impl Work<'_> {
     pub(super) fn repair(&mut self, repair: &Repair) -> Result<(), StoreError> {
@@ -31,14 +32,14 @@ impl Work<'_> {
         let mut right = repair.excerpt()?;
         right.advance(self.read, &self.next.vector)?;
         self.tx.damage().is_tolerated = true;
-        for at in repair
-            .differences
+        let ready: Vec<Difference> = self.ready_for_repair(repair, &right)?;
+        for at in ready
             .iter()
             .filter_map(|one| slot_key::decode(&one.slot).ok())
         {
             self.tx.finish_delete(&at.collection, &at.key)?;
         }
-        for key in repair.differences.iter().map(|one| &one.slot) {
+        for key in ready.iter().map(|one| &one.slot) {
             let mut right = right.get(key).cloned().unwrap_or_default();
             let of_users = slot_key::decode(key)
                 .ok()
@@ -79,7 +80,7 @@ impl Work<'_> {
                 self.reindex(&watched, self.next.time, Writer::Store)?;
             }
         }
-        for one in &repair.differences {
+        for one in &ready {
             if let Ok(at) = slot_key::decode(&one.slot) {
                 self.tx
                     .clear_few_or_many(discounts::staged(&discounts::slot_prefix(&at)))?;
@@ -87,18 +88,64 @@ impl Work<'_> {
         }
         self.after_repair()?;
         self.tx.damage().keys.clear();
-        self.announce_repair(repair);
-        difference::keep(
-            self.read,
-            &repair.differences,
-            self.catalog.level,
-            &mut self.direct,
-        )
+        self.announce_repair(&ready);
+        difference::keep(self.read, &ready, self.catalog.level, &mut self.direct)
+    }
+
+    /// Postpones the counters whose copy may lack a discount. Their new discounts are staged from now on, so any copy that is
+    /// read later suffices, however busy the counter is. The result does not depend on this node's slots.
+    fn ready_for_repair(
+        &mut self,
+        repair: &Repair,
+        right: &Excerpt,
+    ) -> Result<Vec<Difference>, StoreError> {
+        let read_at =
+            VersionVector::try_from(repair.read_at.as_ref().unwrap_or(&repair.vector).clone())?;
+        let mut ready = Vec::<Difference>::new();
+        for one in &repair.differences {
+            let key: Vec<u8> = pending_repair::key(&one.slot);
+            let pending: Option<(VersionVector, Timestamp)> = self
+                .tx
+                .record(&key)?
+                .map(pending_repair::decode)
+                .transpose()?;
+            let needed: &VersionVector = pending
+                .as_ref()
+                .map_or(&self.next.vector, |(since, _)| since);
+            let is_ready: bool = self.catalog.level < Level::RETRIES
+                || read_at.covers_all(needed)
+                || right
+                    .get(&one.slot)
+                    .is_none_or(|copy| copy.counter.is_empty());
+            if is_ready {
+                ready.push(one.clone());
+                if pending.is_some() {
+                    self.tx.set_record(key, None);
+                }
+            } else if pending.is_none() {
+                let record: Vec<u8> = pending_repair::encode(&self.next.vector, self.next.time);
+                self.tx.set_record(key, Some(record));
+            }
+        }
+        Ok(ready)
+    }
+
+    /// Stops staging for abandoned repairs. The staged records stay, because a running attempt may need them.
+    pub(super) fn forget_pending_repairs(&mut self, before: Timestamp) -> Result<(), StoreError> {
+        for (of, record) in self
+            .tx
+            .first_records(pending_repair::PREFIX, difference::KEPT_MAX)?
+        {
+            if pending_repair::decode(record)?.1 < before {
+                self.tx.set_record(pending_repair::key(&of), None);
+            }
+        }
+        Ok(())
     }
 
     /// Tells all regions, because a consumer of the change feed may have moved on with a wrong value.
-    fn announce_repair(&mut self, repair: &Repair) {
-        let served = repair.differences.iter().filter(|one| one.was_readable());
+    fn announce_repair(&mut self, repaired: &[Difference]) {
+        let served = repaired.iter().filter(|one| one.was_readable());
         let slots = served.filter_map(|one| slot_key::decode(&one.slot).ok());
         let mut repairs = Vec::from_iter(
             slots

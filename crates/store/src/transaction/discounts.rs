@@ -3,17 +3,16 @@
 //! Invariant: an intact slot holds either all its discounts, or the exact totals of its records. Only the number of discounts
 //! decides which, so the order of arrival does not show.
 
-use std::collections::BTreeSet;
 use std::mem::take;
 
 use atoll_core::ReplicaId;
-use atoll_core::counter::{Counter, Discount, DiscountTotal, Discounts, Position};
+use atoll_core::counter::{Counter, Discount, DiscountTotal, Discounts, Fraction, Position};
 use atoll_core::extent::READ_WORK;
 use atoll_core::state::{ReadState as _, SlotName, WriteState as _};
 
 use super::Transaction;
 use crate::error::StoreError;
-use crate::records::discounts;
+use crate::records::{discounts, pending_repair, slot_key};
 
 const PAGE_RECORDS: usize = 256;
 
@@ -75,25 +74,17 @@ impl Transaction<'_> {
         Ok(is_exact)
     }
 
-    /// Keeps the new discounts of a corrupt slot apart from its old ones, which a repair cannot trust.
-    pub(super) fn stage_new_discounts(
+    /// Stages a discount that was derived from twins, if its counter has a pending repair. The slot may be wrong, so it has no say.
+    pub(super) fn stage_if_pending(
         &mut self,
         at: &SlotName,
-        counter: &mut Counter,
+        one: &Discount,
     ) -> Result<(), StoreError> {
-        if !self.moves_discounts {
-            return Ok(());
+        let pending: Vec<u8> = pending_repair::key(&slot_key::encode(at));
+        if (one.delta != 0 || one.fraction != Fraction::ZERO) && self.record(&pending)?.is_some() {
+            let key: Vec<u8> = discounts::key(at, one.replica, one.position);
+            self.stage_discount(&key, discounts::encode(one));
         }
-        let old: Discounts = self.slot(at)?.counter.discounts;
-        let known: BTreeSet<(ReplicaId, Position)> =
-            old.iter().map(|one| (one.replica, one.position)).collect();
-        for one in counter.discounts.iter() {
-            if !known.contains(&(one.replica, one.position)) {
-                let key: Vec<u8> = discounts::key(at, one.replica, one.position);
-                self.stage_discount(&key, discounts::encode(one));
-            }
-        }
-        counter.discounts = old;
         Ok(())
     }
 

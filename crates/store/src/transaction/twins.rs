@@ -15,7 +15,7 @@ use atoll_core::{
 
 use super::{ScratchSet, Transaction};
 use crate::error::StoreError;
-use crate::records::{discounts, slot_key, twins};
+use crate::records::{discounts, pending_repair, slot_key, twins};
 
 #[derive(Default)]
 pub(super) struct Twins {
@@ -229,6 +229,12 @@ impl Transaction<'_> {
         known.insert(new);
         if entry.returns.is_some_and(|returned| returned.repeats) {
             apply::discount(self, entry)?;
+            if !self.first_records(pending_repair::PREFIX, 1)?.is_empty() {
+                for (at, discount) in retries::additions(self, entry) {
+                    self.stage_if_pending(&at, &discount)?;
+                    self.spill_if_large()?;
+                }
+            }
         }
         self.discount_all(superseded)?;
         let has_twins = !found.is_empty();
@@ -252,6 +258,7 @@ impl Transaction<'_> {
         additions: impl IntoIterator<Item = Addition>,
     ) -> Result<(), StoreError> {
         for (at, discount) in additions {
+            self.stage_if_pending(&at, &discount)?;
             self.finish_delete(&at.collection, &at.key)?;
             let mut slot = self.slot(&at)?;
             slot.discount_if_present(discount);

@@ -103,6 +103,7 @@ fn a_repair_and_a_state_copy_keep_inline_history() {
     regions.seats[0].engine().commit(&batch).unwrap();
     let repair = Repair {
         discounts: None,
+        read_at: None,
         vector: regions.applied(0).into(),
         differences: vec![Difference {
             slot: Bytes::copy_from_slice(&place),

@@ -122,6 +122,7 @@ fn an_element_that_a_repair_brings_back_counts_once() {
         1,
         Command::Upkeep(Upkeep::Repair(Repair {
             discounts: None,
+            read_at: None,
             vector,
             differences,
         })),

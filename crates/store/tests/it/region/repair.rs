@@ -43,6 +43,7 @@ fn routine_repairs_do_not_displace_the_last_copy_of_a_value() {
                 0,
                 Command::Upkeep(Upkeep::Repair(Repair {
                     discounts: None,
+                    read_at: None,
                     vector,
                     differences,
                 })),
@@ -83,6 +84,7 @@ fn other_regions_learn_of_a_repair_only_if_a_wrong_copy_was_readable() {
         });
         let repair = Repair {
             discounts: None,
+            read_at: None,
             vector: regions.applied(0).into(),
             differences: vec![Difference {
                 slot: slot_key::key_prefix(&name("r"), &key("k")).into(),
@@ -127,6 +129,7 @@ fn corruption_on_disk_is_found_and_repaired_while_the_cache_has_an_intact_copy()
 
     let repair = Command::Upkeep(Upkeep::Repair(Repair {
         discounts: None,
+        read_at: None,
         vector: regions.applied(0).into(),
         differences: vec![Difference {
             slot: place.clone(),

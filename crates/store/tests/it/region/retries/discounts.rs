@@ -6,8 +6,8 @@ use atoll_core::{Level, Slot, view};
 use atoll_dice::Dice;
 use atoll_store::compare::{self, Records, Repair};
 use atoll_store::engine::{Batch, Family};
-use atoll_store::records::difference::{Difference, SlotCopy};
-use atoll_store::records::{slot, slot_key};
+use atoll_store::records::difference::{self, Difference, SlotCopy};
+use atoll_store::records::{pending_repair, slot, slot_key};
 use atoll_store::{Command, Upkeep, query};
 use bytes::Bytes;
 
@@ -16,7 +16,7 @@ use super::super::engines::{Kind, everything};
 use super::super::recovery::{ALL, come_back};
 use super::super::regions::Regions;
 use super::super::shown::shown;
-use super::{ABSENT, converge, drop_collection, on, read, send, store};
+use super::{ABSENT, converge, drop_collection, forget, on, read, send, store};
 
 #[test]
 fn many_duplicates_leave_a_small_slot_and_nothing_after_a_delete_or_drop() {
@@ -98,14 +98,56 @@ fn a_repair_counts_the_duplicates_from_before_and_after_the_corruption() {
                 },
             );
             regions.settle();
-            let steps: Vec<Repair> = if is_judged_early {
-                early
-            } else {
-                repairs(&regions)
-            };
+            if is_judged_early {
+                propose(&mut regions, early);
+                assert!(is_pending(&regions));
+            }
+            let steps: Vec<Repair> = repairs(&regions);
             assert_repairs_to(&mut regions, steps, before + 5);
         }
     }
+}
+
+#[test]
+fn the_second_attempt_repairs_a_counter_that_gets_duplicates_during_every_attempt() {
+    for before in [10_usize, 250, 300] {
+        for is_damaged in [false, true] {
+            let mut regions = store(3);
+            duplicate(&mut regions, "a", before);
+            converge(&mut regions);
+            let wrong = Slot {
+                is_damaged,
+                ..Slot::default()
+            };
+            let first: Vec<Repair> = overtaken_repairs(&mut regions, "b", &wrong);
+            propose(&mut regions, first);
+            assert!(is_pending(&regions));
+            assert!(
+                difference::read(&**regions.seats[0].engine())
+                    .unwrap()
+                    .is_empty()
+            );
+            let second: Vec<Repair> = overtaken_repairs(&mut regions, "c", &wrong);
+            assert_repairs_to(&mut regions, second, before + 10);
+        }
+    }
+}
+
+#[test]
+fn a_repair_stays_pending_until_it_expires_if_its_copy_was_read_too_early() {
+    let mut regions = store(2);
+    duplicate(&mut regions, "a", 3);
+    let early = regions.applied(1).clone();
+    converge(&mut regions);
+    for _ in 0..2 {
+        let mut steps: Vec<Repair> = repairs(&regions);
+        steps[0].read_at = Some((&early).into());
+        propose(&mut regions, steps);
+        assert!(is_pending(&regions));
+    }
+    forget(&mut regions, 0);
+    assert!(!is_pending(&regions));
+    regions.check_follower(0, Kind::Memory);
 }
 
 #[test]
@@ -280,15 +322,37 @@ fn repairs(regions: &Regions) -> Vec<Repair> {
             }],
         }],
         discounts: None,
+        read_at: None,
     });
     steps
 }
 
-fn assert_repairs_to(regions: &mut Regions, steps: Vec<Repair>, value: usize) {
+/// Reads the right copy. The first region then receives five duplicates, and loses its slot.
+fn overtaken_repairs(regions: &mut Regions, id: &str, wrong: &Slot) -> Vec<Repair> {
+    let steps: Vec<Repair> = repairs(regions);
+    let batch: Vec<Intent> = vec![intent("c", "k", ops(r#"{"increment":1}"#)); 5];
+    for place in 1..3 {
+        assert!(send(regions, place, 1, id, &batch));
+    }
+    regions.settle();
+    overwrite(regions, wrong);
+    steps
+}
+
+fn propose(regions: &mut Regions, steps: Vec<Repair>) {
     for step in steps {
         let command = Command::Upkeep(Upkeep::Repair(step));
         regions.apply(0, Command::decode(&command.encode()).unwrap());
     }
+}
+
+fn is_pending(regions: &Regions) -> bool {
+    pending_repair::exists(&**regions.seats[0].engine(), &root_key()).unwrap()
+}
+
+fn assert_repairs_to(regions: &mut Regions, steps: Vec<Repair>, value: usize) {
+    propose(regions, steps);
+    assert!(!is_pending(regions));
     converge(regions);
     assert_eq!(read(regions, 0, "c"), value.to_string());
     assert_eq!(records(regions, 0), records(regions, 1));
