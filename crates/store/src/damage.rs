@@ -42,9 +42,10 @@ impl Spare {
     }
 }
 
-/// Notes a damaged table file. That of a checkpoint is a link to the directory's own.
+/// Notes a damaged table or blob file. That of a checkpoint is a link to the directory's own.
 pub(crate) fn note(file: &Path) -> Option<()> {
-    file.extension().filter(|end| *end == "sst")?;
+    file.extension()
+        .filter(|end| *end == "sst" || *end == "blob")?;
     note_in(file, file.file_name()?.to_str()?)
 }
 
@@ -178,6 +179,15 @@ fn sync(directory: &Path) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_blob_file_that_an_error_names_is_noted() -> io::Result<()> {
+        let root = tempfile::tempdir()?;
+        fs::write(root.path().join(format::FILE), "")?;
+        note(&root.path().join("checkpoints/0/8.blob"));
+        assert_eq!(noted(root.path()).as_deref(), Some("8.blob"));
+        Ok(())
+    }
 
     #[test]
     fn a_move_that_a_crash_interrupted_is_finished_and_earlier_folders_stay() -> io::Result<()> {
