@@ -193,7 +193,8 @@ impl Changes {
             self.awaited = (goes_on && chunk.is_last).then(|| feed.next_index());
             self.feed = goes_on.then_some(feed);
             let mut entries = self.data.memory().empty(Pool::Clients);
-            entries.resize_or_reject(chunk.entry_bytes)?;
+            entries
+                .resize_or_reject(chunk.entry_bytes + super::feed::excess_bytes(&chunk.lines))?;
             self.unsent = Some(Unsent {
                 chunk,
                 next_line: 0,

@@ -40,6 +40,8 @@ pub const DROP: &str = "drop";
 
 /// The effort for a row that needs lookups in the state.
 const LOOKUP_EFFORT: usize = 24;
+/// A page ends early once [`Contests::extra_bytes`] exceeds this.
+const CONTEST_BYTES_MAX: usize = 16 << 20;
 
 /// Which rows to list.
 #[derive(Clone)]
@@ -97,11 +99,20 @@ pub struct Versions {
     pub merged: Option<Merged>,
     /// Only looked up for a single row.
     pub is_replaced: bool,
+    /// What `contest` keeps in memory beside its versions, such as bases. Only the first row of a slot counts this.
+    pub shared_bytes: usize,
 }
 
 /// The contests of the keys that rows were read of: a key may have many rows.
 #[derive(Default)]
-struct Contests(HashMap<(CollectionName, Key), HashMap<Path, Contest>>);
+struct Contests {
+    by_key: HashMap<(CollectionName, Key), KeyContests>,
+    /// The records that they keep in memory. The first key is exempt, so that its rows do not each take a page.
+    extra_bytes: usize,
+}
+
+/// Each with its [`Versions::shared_bytes`].
+type KeyContests = HashMap<Path, (Contest, usize)>;
 
 impl Row {
     pub(crate) fn place(&self) -> (Timestamp, ConflictId) {
@@ -139,18 +150,15 @@ impl Row {
     /// The size of its values.
     pub fn bytes(&self) -> usize {
         match self {
-            Row::Versions(row) => {
-                let plans = row.contest.iter().flat_map(|contest| &contest.plan);
-                let arguments =
-                    (plans.flat_map(|plan| &plan.versions)).map(|one| one.value.data.len());
-                row.conflict
-                    .contents
-                    .iter()
-                    .flatten()
-                    .map(Content::value_bytes)
-                    .chain(arguments)
-                    .sum()
-            }
+            Row::Versions(row) => row
+                .conflict
+                .contents
+                .iter()
+                .flatten()
+                .map(Content::value_bytes)
+                .chain(row.contest.iter().map(argument_bytes))
+                .chain([row.shared_bytes])
+                .sum(),
             Row::Dropped(..) => 0,
             Row::Resolved(row) => row.bytes,
             Row::Branches(row) => row
@@ -167,6 +175,11 @@ impl Row {
     }
 }
 
+fn argument_bytes(contest: &Contest) -> usize {
+    let versions = contest.plan.iter().flat_map(|plan| &plan.versions);
+    versions.map(|one| one.value.data.len()).sum()
+}
+
 impl Contests {
     fn row(
         &mut self,
@@ -181,37 +194,42 @@ impl Contests {
             },
             mut contest,
         ) = (&conflict.row, None);
+        let (is_first_key, mut shared_bytes) = (self.by_key.is_empty(), 0_usize);
         if let Some(lens) = catalog
             .lens(&at.collection)
             .filter(|lens| lens.spec.keeps_ancestors())
         {
-            let contests = match self.0.entry((at.collection.clone(), at.key.clone())) {
+            let contests = match self.by_key.entry((at.collection.clone(), at.key.clone())) {
                 Entry::Occupied(known) => known.into_mut(),
                 Entry::Vacant(place) => {
                     let slots = slots_of(read, &lens, &at.key)?;
-                    place.insert(
-                        merge::contests(&lens, &slots)
-                            .into_iter()
-                            .map(|contest| (slots[contest.slot].0.clone(), contest))
-                            .collect(),
-                    )
+                    let mut of_key = KeyContests::new();
+                    for one in merge::contests(&lens, &slots) {
+                        let (path, slot) = &slots[one.slot];
+                        if !is_first_key {
+                            self.extra_bytes +=
+                                size_of::<Contest>() + path.as_bytes().len() + slot.held_bytes();
+                        }
+                        let bytes: usize = slot.held_bytes().saturating_sub(argument_bytes(&one));
+                        of_key.insert(path.clone(), (one, bytes));
+                    }
+                    place.insert(of_key)
                 }
             };
-            contest = contests
-                .get(&at.path)
-                .filter(|contest| {
-                    conflict.resolved.is_none()
-                        || [first.dot, second.dot]
-                            .iter()
-                            .all(|dot| contest.dots.contains(dot))
-                })
-                .cloned();
+            if let Some((found, bytes)) = contests.get_mut(&at.path)
+                && (conflict.resolved.is_none()
+                    || (found.dots.contains(&first.dot) && found.dots.contains(&second.dot)))
+            {
+                contest = Some(found.clone());
+                shared_bytes = std::mem::take(bytes);
+            }
         }
         Ok(Row::Versions(Box::new(Versions {
             conflict,
             contest,
             merged: None,
             is_replaced,
+            shared_bytes,
         })))
     }
 }
@@ -389,12 +407,13 @@ impl ConflictFilter {
     ) -> Result<ConflictPage<Row>, StoreError> {
         let (mut rows, mut contests, mut fits) = (Vec::new(), Contests::default(), self.room());
         let (effort, mut last, mut next) = (Cell::new(0_usize), None, None);
+        let is_full = Cell::new(false);
         query::wanted_conflicts(
             read,
             catalog,
             self.span.clone(),
             &mut |id, row| {
-                if effort.replace(effort.get() + 1) > self.effort_max {
+                if effort.replace(effort.get() + 1) > self.effort_max || is_full.get() {
                     next = last;
                     return ControlFlow::Break(());
                 }
@@ -433,6 +452,7 @@ impl ConflictFilter {
             },
             &mut |conflict| {
                 let row = contests.row(read, catalog, conflict, false);
+                is_full.set(contests.extra_bytes > CONTEST_BYTES_MAX);
                 let goes_on = row.as_ref().is_ok_and(&mut fits);
                 rows.push(row);
                 goes_on

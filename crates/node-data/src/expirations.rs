@@ -3,11 +3,10 @@
 use std::ops::Range;
 use std::sync::atomic::Ordering;
 
-use bytes::Bytes;
-
 use atoll_core::state::SlotName;
-use atoll_core::{Key, Operation, Path, SlotWrite, returning, wire};
+use atoll_core::{Operation, Path, SlotWrite, returning, wire};
 use atoll_store::Arrival;
+use atoll_store::detach::Detach as _;
 use atoll_store::records::expiry;
 
 use super::{Data, DataError};
@@ -32,10 +31,8 @@ impl RootWrite {
         if writes.is_empty() || is_note || operation.ends_one_lifetime() {
             return None;
         }
-        // A slice would keep the whole entry in memory.
-        let key = Key::new(Bytes::copy_from_slice(operation.key.as_bytes())).ok()?;
         Some(RootWrite {
-            root: SlotName::root(&operation.collection, &key),
+            root: SlotName::root(&operation.collection, &operation.key.detached()),
             written_ms,
             removes: writes
                 .iter()

@@ -15,6 +15,7 @@ use atoll_core::{
 };
 use atoll_node_access::Standing;
 use atoll_node_region::node::LocalRegion;
+use atoll_store::detach::Detach as _;
 use atoll_store::engine::{Budgeted, Read};
 use atoll_store::listing::{Listed, Selection};
 use atoll_store::records::retained;
@@ -477,7 +478,7 @@ impl Feed {
             };
             let is_maintenance = !is_change(entry, operation, &catalog);
             chunk.lines.push(Line {
-                key: Some(detached(&operation.key)),
+                key: Some(operation.key.detached()),
                 dot: Some(entry.version_dot()),
                 operation: (self.filter.writes && !is_maintenance)
                     .then(|| Arc::new(operation.clone())),
@@ -585,12 +586,33 @@ impl Line {
     }
 }
 
-/// A decoded key shares its entry's buffer, so a clone would keep the whole entry in memory until the line is sent.
-fn detached(key: &Key) -> Key {
-    key.as_str().parse().expect("a copy of a key is valid")
+/// The memory of lines beyond that of an ordinary chunk. One entry can have far more than [`CHUNK_LINES`].
+pub(crate) fn excess_bytes(lines: &[Line]) -> usize {
+    let bytes = |line: &Line| -> usize {
+        let key_bytes: usize = line.key.as_ref().map_or(0, |key| key.as_bytes().len());
+        key_bytes + usize::from(line.operation.is_some()) * size_of::<Operation>()
+    };
+    (size_of_val(lines) + lines.iter().map(bytes).sum::<usize>()).saturating_sub(CHUNK_BYTES)
 }
 
 fn is_change(entry: &Entry, operation: &Operation, catalog: &Catalog) -> bool {
     (entry.changes_data() || operation.is_expiry() || operation.is_retraction())
         && catalog.kind(&operation.collection).is_change(operation)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_lines_of_a_large_entry_need_a_reservation() {
+        let line = |key: &str| Line {
+            key: Some(key.parse().unwrap()),
+            ..Line::new(&"c".parse().unwrap(), Timestamp(0), Arc::default())
+        };
+        let ordinary: Vec<Line> = vec![line("key"); CHUNK_LINES];
+        assert_eq!(excess_bytes(&ordinary), 0);
+        let large: Vec<Line> = vec![line(&"k".repeat(1000)); 10_000];
+        assert!(excess_bytes(&large) > 9_000_000);
+    }
 }

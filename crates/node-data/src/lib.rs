@@ -123,6 +123,7 @@ pub use atoll_node_raft::write_error::{WriteError, reason_of_rejection};
 use atoll_node_raft::write_stream::WriteStreams;
 pub use atoll_node_region::ephemeral::Message as EphemeralMessage;
 use atoll_node_region::node::LocalRegion;
+pub use atoll_store::detach::Detach;
 
 /// Reads at once that may be as long as an answer; others wait.
 const READS_MAX: usize = 32;

@@ -7,6 +7,7 @@ use atoll_core::state::SlotName;
 use atoll_core::types::mixed::Kind;
 use atoll_core::{DataType, Operation, RegionName, SlotWrite, wire};
 use atoll_store::Arrival;
+use atoll_store::detach::Detach as _;
 
 use super::{Data, DataError};
 
@@ -79,7 +80,7 @@ impl Data {
         if removed == 0 || is_delete || self.is_decided(&operation.collection) {
             return;
         }
-        let root = SlotName::root(&operation.collection, &operation.key);
+        let root = SlotName::root(&operation.collection, &operation.key.detached());
         if lists.len() < LISTS_MAX || lists.contains_key(&root) {
             *lists
                 .entry(root)

@@ -23,7 +23,7 @@ use atoll_node_data::memory::Reservation;
 use atoll_node_data::yjs::shape::Typed;
 use atoll_node_data::yjs::updates::{self, Checked, SMALL_BYTES};
 use atoll_node_data::yjs::{check_room, check_size, folding};
-use atoll_node_data::{Data, DataError, Text};
+use atoll_node_data::{Data, DataError, Detach as _, Text};
 
 /// An empty room waits so long for a client that only reconnects.
 const LINGERS: Duration = Duration::from_secs(2);
@@ -342,6 +342,8 @@ impl Room {
         match notice {
             Notice::Update(update) if update.is_empty() => {}
             Notice::Update(update) => {
+                // An outbox counts the update, but not the rest of its entry.
+                let update: Bytes = update.detached();
                 self.bytes += update.len() as u64;
                 let author = self
                     .last_written

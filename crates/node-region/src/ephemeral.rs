@@ -18,6 +18,7 @@ use atoll_replication::frame::Encoder;
 use atoll_replication::message::Downstream;
 use atoll_replication::mux::Sender;
 use atoll_replication::source::Source;
+use atoll_store::detach::Detach as _;
 
 pub(crate) use self::exchange::exchange;
 use crate::raft_node::RaftNode;
@@ -152,13 +153,19 @@ impl Ephemeral {
     pub(crate) fn take_ephemeral(&self, messages: &[Message], from: Option<ReplicaId>) {
         let mut new = 0;
         for message in messages {
+            // A link's receive buffer can be as large as the log entry that preceded the message.
+            let message = Message {
+                channel: message.channel.detached(),
+                payload: message.payload.detached(),
+                after: message.after.detached(),
+                ..*message
+            };
             let taken = Taken {
                 message: message.clone(),
                 from,
             };
             if self.update(|recent, now| recent.take(taken, now)) {
-                self.listeners
-                    .send(&message.channel, message.payload.clone());
+                self.listeners.send(&message.channel, message.payload);
                 new += 1;
             }
         }

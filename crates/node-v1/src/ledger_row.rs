@@ -182,6 +182,7 @@ fn of_versions(
         contest,
         merged,
         is_replaced,
+        shared_bytes: _,
     }: &Versions,
 ) -> Conflict {
     let query::Conflict {

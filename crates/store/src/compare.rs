@@ -15,6 +15,7 @@ use twox_hash::XxHash3_128;
 
 use std::sync::Arc;
 
+use crate::detach::Detach as _;
 use crate::records::drops;
 use atoll_core::Operation;
 use atoll_core::apply::EntryWrite;
@@ -440,8 +441,19 @@ impl ReadState for Excerpt {
 }
 
 impl WriteState for Excerpt {
-    fn put_slot(&mut self, at: &SlotName, slot: Slot) {
-        self.slots.insert(slot_key::encode(at).into(), slot);
+    fn put_slot(&mut self, at: &SlotName, mut slot: Slot) {
+        let key: Bytes = slot_key::encode(at).into();
+        // A key at the edge of the range can have any number of slots outside it.
+        if key >= self.to || (key < self.from && !self.from.starts_with(&key)) {
+            return;
+        }
+        for version in &mut slot.siblings {
+            // Only the versions of the current entry are not covered yet.
+            if !self.vector.covers(version.dot) {
+                *version = version.detached();
+            }
+        }
+        self.slots.insert(key, slot);
     }
 
     fn put_history(
@@ -456,4 +468,69 @@ impl WriteState for Excerpt {
     fn put_ledger_row(&mut self, _: ConflictId, _: &LedgerRow, _: bool) {}
 
     fn remove_ledger_row(&mut self, _: ConflictId, _: &LedgerRow) {}
+}
+
+#[cfg(test)]
+mod tests {
+    use atoll_core::provenance::{Ancestor, Keeps};
+    use atoll_core::{Content, Level, ReplicaId, SlotWrite, Timestamp, Value};
+
+    use super::*;
+
+    #[test]
+    fn an_excerpt_keeps_only_its_own_part_of_a_large_key() {
+        let root = SlotName::root(&"c".parse().unwrap(), &"k".parse().unwrap());
+        let field = |name: u8| root.at(Path::root().child(&[name]));
+        let range = Records {
+            from: slot_key::encode(&field(b'c')).into(),
+            to: slot_key::encode(&field(b'e')).into(),
+            ..Records::default()
+        };
+        let mut excerpt: Excerpt = range.decode().unwrap();
+        for name in b'a'..=b'z' {
+            excerpt.put_slot(&field(name), Slot::default());
+        }
+        assert_eq!(excerpt.keys().count(), 2);
+    }
+
+    #[test]
+    fn an_excerpt_keeps_no_slice_of_an_applied_entry() {
+        let root = SlotName::root(&"c".parse().unwrap(), &"k".parse().unwrap());
+        let ancestors = |data: Bytes| {
+            Keeps::Ancestors(Arc::new(vec![Ancestor {
+                dot: Dot::new(ReplicaId(2), 1),
+                time: Timestamp(1),
+                value: Value::json(data),
+            }]))
+        };
+        let buffer = Bytes::from(b"12".to_vec());
+        let mut entry = Entry::next(
+            ReplicaId(1),
+            &VersionVector::new(),
+            Timestamp(0),
+            Timestamp(2),
+            Level::NEWEST,
+        );
+        entry
+            .operations
+            .push(root.operation(vec![SlotWrite::Assign {
+                path: Path::root(),
+                content: Content::Value(Value::json(buffer.slice(1..))),
+                clear: false,
+                creates: true,
+                births: Default::default(),
+                keeps: ancestors(buffer.slice(..1)),
+            }]));
+        let everything = Records {
+            to: END,
+            ..Records::default()
+        };
+        let mut excerpt: Excerpt = everything.decode().unwrap();
+        excerpt.apply(&entry);
+        drop(entry);
+        assert!(buffer.is_unique());
+        let version: &Version = &excerpt.get(&slot_key::encode(&root)).unwrap().siblings[0];
+        assert_eq!(version.content, Content::Value(Value::json("2")));
+        assert_eq!(version.provenance.keeps, ancestors(Bytes::from("1")));
+    }
 }

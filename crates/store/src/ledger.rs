@@ -4,6 +4,7 @@ use atoll_core::state::{ConflictId, ReadState as _, SlotName};
 use atoll_core::{Dot, Timestamp};
 
 use crate::StoreError;
+use crate::detach::Detach as _;
 use crate::engine::{Family, Read};
 use crate::query::Slots;
 pub use crate::records::ledger_values::ResolvingWrite;
@@ -66,6 +67,9 @@ pub fn resolution(read: &dyn Read, id: ConflictId) -> Result<Option<Resolution>,
             .chain(current)
             .find(|(written, _)| *written == time);
         write = found.map(|(_, dot)| describe(dot)).transpose()?;
+    }
+    if let Some(write) = &mut write {
+        write.content = write.content.detached();
     }
     Ok(Some(Resolution { time, write }))
 }

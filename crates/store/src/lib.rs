@@ -10,6 +10,7 @@
 //! - [`compare`]: slots as nodes compare them; [`restore`]: the state in an archive
 //! - [`damage`], [`salvage`]: files that are set aside, and the entries that are read out of them
 //! - [`lookup`], [`violations`]: reading indexes; [`placement`]: which region decides a request
+//! - [`detach`]: copying decoded data out of large buffers
 //! - [`revisions`]: reading CouchDB's databases
 //! - [`query`], [`listing`], [`log`]: reading keys, the ledger, and entries in order of arrival
 
@@ -21,6 +22,7 @@ pub mod command;
 pub mod compare;
 pub mod copy;
 pub mod damage;
+pub mod detach;
 pub mod engine;
 mod error;
 pub mod footprint;

@@ -11,6 +11,7 @@ use atoll_core::view::{self, Lens};
 use atoll_core::{CollectionName, DataType, Key, Path, Slot, Timestamp, expiry, types};
 
 use crate::catalog::Catalog;
+use crate::detach::Detach as _;
 use crate::engine::{Direction, Family, Read, flow, prefix_end};
 use crate::error::StoreError;
 use crate::footprint::{self, Footprint};
@@ -596,8 +597,8 @@ fn read_conflict(
     {
         Some(values) => ledger_values::decode(&row, values)?,
         None => [
-            state.said(&row.at, row.first.dot)?,
-            state.said(&row.at, row.second.dot)?,
+            state.said(&row.at, row.first.dot)?.detached(),
+            state.said(&row.at, row.second.dot)?.detached(),
         ],
     };
     Ok(Some(Conflict {

@@ -3,11 +3,13 @@
 use std::ops::ControlFlow;
 
 use atoll_core::constraint::{self, Constraint};
+use atoll_core::provenance::Keeps;
 use atoll_core::scalar::Scalar;
 use atoll_core::state::ConflictId;
 use atoll_core::{CollectionName, Key, Path, Timestamp, Version, field};
 
 use crate::catalog::Catalog;
+use crate::detach::Detach as _;
 use crate::engine::{Direction, Family, Read};
 use crate::error::StoreError;
 use crate::records::index::{self, Index};
@@ -126,7 +128,11 @@ fn seen(
     for (_, key) in named {
         let shown =
             field::stored(&state, &lens, &index.slot(&key))?.filter(|(shown, _)| *shown == value);
-        holders.extend(shown.map(|(_, version)| (key, version)));
+        if let Some((_, mut version)) = shown {
+            // A row neither shows nor counts the ancestors and the losing siblings.
+            version.provenance.keeps = Keeps::Nothing;
+            holders.push((key, version.detached()));
+        }
     }
     let count = holders.len() + unnamed;
     Ok(

@@ -11,6 +11,7 @@ use atoll_core::wire::pb;
 use atoll_core::{Content, Dot, Value};
 
 use super::BadRecord;
+use crate::detach::Detach;
 
 const KIND: &str = "ledger values";
 
@@ -32,14 +33,19 @@ pub(crate) fn decode(row: &LedgerRow, bytes: Bytes) -> Result<[Option<Content>; 
     let ValuesPb {
         first,
         second,
-        result: _,
+        result,
     } = super::decode(KIND, bytes)?;
-    Ok(
+    let contents: [Option<Content>; 2] =
         [(row.classes.0, first), (row.classes.1, second)].map(|(class, value)| match class {
             Class::Tombstone | Class::Swept => Some(Content::Tombstone),
             Class::Value | Class::Object => value.map(|value| Content::Value(value.into())),
-        }),
-    )
+        });
+    // A page of rows does not count their results.
+    Ok(if result.is_some() {
+        contents.each_ref().map(Detach::detached)
+    } else {
+        contents
+    })
 }
 
 /// The write that replaced both versions of a conflict.

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use bytes::Bytes;
 use twox_hash::XxHash3_128;
 
 use atoll_core::state::SlotName;
@@ -10,6 +9,7 @@ use atoll_core::types::mixed::Kind;
 use atoll_core::{Dot, Entry, Path, SlotWrite};
 
 use super::Transaction;
+use crate::detach::Detach as _;
 use crate::error::StoreError;
 use crate::records::slot_key;
 
@@ -94,9 +94,7 @@ fn added_by(entry: &Entry) -> Option<Added> {
             if let SlotWrite::Assign { path, content, .. } = &*write {
                 added.bytes += content.value_bytes();
                 if Kind::of(path).is_some_and(Kind::is_sequence) {
-                    // A slice would keep the whole entry in memory.
-                    let copy = Path::from_encoded(Bytes::copy_from_slice(path.as_bytes()))?;
-                    added.paths.insert((key, copy));
+                    added.paths.insert((key, path.detached()));
                 }
             }
             if added.bytes > BYTES_MAX {
