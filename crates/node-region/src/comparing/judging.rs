@@ -46,6 +46,18 @@ pub struct Judged {
     discount_sources: BTreeMap<Bytes, Vec<(String, ReplicaId)>>,
 }
 
+impl Judged {
+    /// Whether an earlier difference is repaired now. A difference also disappears if a node stops responding.
+    fn confirms_repair(&self, earlier: &Difference) -> bool {
+        let slot: &Bytes = &earlier.slot;
+        if self.differences.iter().any(|(one, _)| one.slot == *slot) {
+            return !self.unrepaired.contains(slot);
+        }
+        let mut nodes = earlier.copies.iter().flat_map(|copy| &copy.nodes);
+        *slot < self.to && nodes.all(|node| self.nodes.contains(node))
+    }
+}
+
 /// What one node has.
 struct Witness {
     node: String,
@@ -114,10 +126,7 @@ impl Comparing {
             range.to.clone_from(&judged.to);
             let again: Judged = Box::pin(self.judge_once(range)).await?;
             for (one, wrong) in &judged.differences {
-                if wrong.contains(&me)
-                    && one.slot < again.to
-                    && !again.unrepaired.contains(&one.slot)
-                {
+                if wrong.contains(&me) && again.confirms_repair(one) {
                     judged.unrepaired.remove(&one.slot);
                 }
             }
@@ -484,4 +493,42 @@ fn weigh_slot(
             .map(|vote| vote.region)
             .collect(),
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_difference_is_not_repaired_because_a_node_stops_responding() {
+        let copy = |node: &str| SlotCopy {
+            nodes: vec![node.to_owned()],
+            ..SlotCopy::default()
+        };
+        let earlier = Difference {
+            slot: Bytes::from_static(b"a"),
+            found_ms: 0,
+            copies: vec![copy("eu-0"), copy("eu-1")],
+        };
+        let mut again = Judged {
+            to: Bytes::from_static(b"b"),
+            slots: 1,
+            nodes: vec!["eu-0".to_owned(), "eu-1".to_owned()],
+            silent: Vec::new(),
+            differences: Vec::new(),
+            unrepaired: BTreeSet::new(),
+            discount_sources: BTreeMap::new(),
+        };
+        assert!(again.confirms_repair(&earlier));
+        again.nodes.truncate(1);
+        assert!(!again.confirms_repair(&earlier));
+
+        // A completed repair reaches every node through the log.
+        again
+            .differences
+            .push((earlier.clone(), vec![ReplicaId(1)]));
+        assert!(again.confirms_repair(&earlier));
+        again.unrepaired.insert(earlier.slot.clone());
+        assert!(!again.confirms_repair(&earlier));
+    }
 }
