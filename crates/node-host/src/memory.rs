@@ -16,7 +16,7 @@ mod reclaiming;
 mod tests;
 
 use std::fmt;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -52,6 +52,7 @@ struct Shared {
     granted_bytes: AtomicUsize,
     /// See [`Committed`].
     committed_bytes: AtomicUsize,
+    is_reclaiming: AtomicBool,
     connections: Mutex<CancellationToken>,
 }
 
@@ -130,6 +131,7 @@ impl MemoryBudget {
             overflow,
             granted_bytes: AtomicUsize::new(0),
             committed_bytes: AtomicUsize::new(0),
+            is_reclaiming: AtomicBool::new(false),
             connections: Mutex::default(),
         }))
     }

@@ -189,6 +189,9 @@ impl Channels {
             self.deliver(data, &one.message, one.skips_global);
         });
         data.metrics().ephemeral("dropped", dropped);
+        if data.memory().is_reclaiming() {
+            data.metrics().ephemeral("dropped", holding.clear());
+        }
         !holding.is_empty()
     }
 

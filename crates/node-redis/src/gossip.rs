@@ -24,6 +24,9 @@ pub(crate) async fn run(redis: &Arc<Redis>) {
             redis.notifications.tick(data);
             requeue::tick(redis);
         }
+        if data.memory().is_reclaiming() {
+            data.metrics().ephemeral("dropped", decoder.clear());
+        }
         arrivals.mark_unchanged();
         let is_holding = channels.release(data);
         let messages = tokio::select! {

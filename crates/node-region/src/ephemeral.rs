@@ -33,6 +33,8 @@ const READ_BYTES: usize = 256 << 10;
 /// The smallest buffer holds a message of 8 MiB on top of the backlog at which publishers wait.
 const BUFFER_BYTES_MIN: usize = 12 << 20;
 const BUFFER_BYTES_MAX: usize = 32 << 20;
+/// What the buffer keeps while apply reclaims memory, so that readers without a backlog still get small messages.
+const RECLAIMING_BYTES: usize = 2 << 20;
 const WAIT_MAX: Duration = Duration::from_secs(10);
 /// A reader can stop counting as healthy without any event.
 const RECHECK_EVERY: Duration = Duration::from_millis(50);
@@ -191,6 +193,9 @@ impl Ephemeral {
         let mut guard = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
         let (recent, memory) = &mut *guard;
         let result = change(recent, self.host.clock.elapsed());
+        if self.host.memory.is_reclaiming() {
+            recent.shrink_to(RECLAIMING_BYTES);
+        }
         if memory.bytes() != recent.bytes() {
             *memory = self.host.memory.charge(Pool::Replication, recent.bytes());
         }

@@ -172,6 +172,18 @@ impl Recent {
             }
             self.taken.pop_front();
         }
+        self.free_unused();
+    }
+
+    /// Discards the oldest messages beyond `bytes`, even if a reader needs them.
+    pub fn shrink_to(&mut self, bytes: usize) {
+        while self.bytes() > bytes {
+            self.taken.pop_front();
+        }
+        self.free_unused();
+    }
+
+    fn free_unused(&mut self) {
         if self.taken.capacity() > 4 * self.taken.len() {
             self.taken.shrink_to(2 * self.taken.len());
         }
@@ -340,5 +352,13 @@ mod tests {
         assert_eq!(recent.congested(reader.lag_max()).count(), 0);
         assert!(!recent.is_flushed(1, Duration::ZERO));
         assert!(recent.is_flushed(1, FLUSH_LAG_MAX));
+    }
+
+    #[test]
+    fn a_reader_counts_the_messages_that_shrinking_drops() {
+        let mut recent = filled(Reader::Local(1), 1000);
+        recent.shrink_to(10 << 10);
+        let (messages, missed) = recent.read(&mut 0, usize::MAX, |_| true);
+        assert_eq!((messages.len(), missed), (10, 990));
     }
 }

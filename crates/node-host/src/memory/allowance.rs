@@ -24,6 +24,7 @@ pub struct Committed(MemoryBudget);
 impl Drop for Committed {
     fn drop(&mut self) {
         self.0.0.committed_bytes.store(0, Relaxed);
+        self.0.0.is_reclaiming.store(false, Relaxed);
     }
 }
 
@@ -79,7 +80,14 @@ impl MemoryBudget {
         // A turn in the pool could belong to a later write, which waits for this one.
         self.0.committed_bytes.store(bytes, Relaxed);
         let committed = Committed(self.clone());
-        if !self.await_spare(bytes, command_bytes, COMMITTED_WAIT).await
+        if self
+            .await_spare(bytes, command_bytes, COMMITTED_WAIT - WAIT)
+            .await
+        {
+            return committed;
+        }
+        self.0.is_reclaiming.store(true, Relaxed);
+        if !self.await_spare(bytes, command_bytes, WAIT).await
             && self.disconnecting_helps(bytes, command_bytes)
         {
             tracing::warn!(
@@ -91,6 +99,11 @@ impl MemoryBudget {
             self.await_spare(bytes, command_bytes, WAIT).await;
         }
         committed
+    }
+
+    /// Whether a committed write needs the memory of at-most-once messages. Their buffers must check this more often than [`WAIT`].
+    pub fn is_reclaiming(&self) -> bool {
+        self.0.is_reclaiming.load(Relaxed)
     }
 
     /// Whether clients hold the missing memory, or more than the share of small requests.

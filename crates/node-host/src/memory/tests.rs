@@ -263,3 +263,23 @@ async fn a_leader_keeps_the_memory_of_a_write_whose_proposer_gives_up() {
     let committed = budget.reserve_committed(228 * MIB, 10).now_or_never();
     assert!(committed.is_none());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_delayed_write_reclaims_message_buffers_until_it_is_applied() {
+    let budget = limited(512);
+    let messages = budget.charge(Pool::Replication, 64 * MIB);
+    let mut reserving = Box::pin(budget.reserve_committed(336 * MIB, 10));
+    for expected in [false, true] {
+        assert!(
+            tokio::time::timeout(WAIT * 5 / 4, &mut reserving)
+                .await
+                .is_err()
+        );
+        assert_eq!(budget.is_reclaiming(), expected);
+    }
+    drop(messages);
+    let committed = tokio::time::timeout(WAIT / 4, reserving).await.unwrap();
+    assert!(budget.is_reclaiming());
+    drop(committed);
+    assert!(!budget.is_reclaiming());
+}

@@ -52,6 +52,12 @@ impl Holding {
         dropped
     }
 
+    /// Drops all messages, and returns their number.
+    pub(super) fn clear(&mut self) -> u64 {
+        let queues = std::mem::take(&mut self.0).into_values();
+        queues.map(|queue| queue.waiting.len() as u64).sum()
+    }
+
     /// Returns the number of messages that have timed out.
     pub(super) fn release(
         &mut self,
@@ -92,10 +98,12 @@ mod tests {
     use super::*;
     use crate::channels::{Audience, Message};
 
-    #[test]
-    fn a_missing_write_delays_only_the_messages_of_its_sender() {
-        let vector = |seq: u64| VersionVector::from_iter([(ReplicaId(1), seq)]);
-        let (mut holding, now) = (Holding::default(), Instant::now());
+    fn vector(seq: u64) -> VersionVector {
+        VersionVector::from_iter([(ReplicaId(1), seq)])
+    }
+
+    fn filled(memory: &MemoryBudget) -> Holding {
+        let mut holding = Holding::default();
         for (sender, seq, text) in [(1, 2, "a"), (1, 1, "b"), (2, 1, "c"), (2, 9, "d")] {
             let message = Message {
                 audience: Audience {
@@ -111,8 +119,23 @@ mod tests {
                 skips_global: false,
                 after: vector(seq),
             };
-            holding.hold(sender, delivery, &MemoryBudget::default());
+            holding.hold(sender, delivery, memory);
         }
+        holding
+    }
+
+    #[test]
+    fn clearing_counts_all_messages_and_frees_their_memory() {
+        let memory = MemoryBudget::default();
+        let mut holding: Holding = filled(&memory);
+        assert_eq!(holding.clear(), 4);
+        assert!(holding.is_empty());
+        assert_eq!(memory.reserved_bytes(Pool::Replication), 0);
+    }
+
+    #[test]
+    fn a_missing_write_delays_only_the_messages_of_its_sender() {
+        let (now, mut holding) = (Instant::now(), filled(&MemoryBudget::default()));
         let mut texts = Vec::new();
         let dropped = [(1, now), (2, now), (2, Instant::now() + HELD_FOR)].map(|(seq, at)| {
             holding.release(&vector(seq), at, |one| {

@@ -129,6 +129,11 @@ impl Decoder {
             .retain(|_, partial| Instant::now() < partial.expires);
     }
 
+    /// Drops all incomplete messages, and returns their number.
+    pub(crate) fn clear(&mut self) -> u64 {
+        std::mem::take(&mut self.by_sender).len() as u64
+    }
+
     fn reassemble(&mut self, carrier: &EphemeralMessage) -> Option<Bytes> {
         let mut part = &carrier.payload[..];
         let (index, count) = (part.try_get_u16().ok()?, part.try_get_u16().ok()?);
