@@ -64,7 +64,7 @@ impl Data {
                 bytes += arrival.frame.len();
                 bytes < PAGE_BYTES
             };
-            data.snapshot(|read| atoll_store::log::read(read, after + 1, &mut visit))?;
+            data.snapshot(|read| data.0.log_gates.scan(read, after + 1, &mut visit))?;
             Ok((writes, last))
         })
         .await

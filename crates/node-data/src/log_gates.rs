@@ -5,7 +5,8 @@
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use atoll_store::engine::Family;
+use atoll_store::engine::{Family, Read};
+use atoll_store::{Arrival, StoreError, log};
 
 /// A node has one gate for this much read memory.
 const GATE_BYTES: usize = 64 << 20;
@@ -22,6 +23,17 @@ impl LogGates {
             locks: (0..count).map(|_| Arc::default()).collect(),
             next: AtomicUsize::new(0),
         }
+    }
+
+    /// [`log::read`] behind a gate, for a reader without a meter. Neither `read` nor `visit` may use a gate.
+    pub(crate) fn scan(
+        &self,
+        read: &dyn Read,
+        from: u64,
+        visit: &mut dyn FnMut(Arrival) -> bool,
+    ) -> Result<(), StoreError> {
+        self.assign()
+            .pass(Family::Arrival, || log::read(read, from, visit))
     }
 
     /// The gate for one read, which must run on a thread that may block.
@@ -55,6 +67,10 @@ impl LogGate {
 
 #[cfg(test)]
 mod tests {
+    use atoll_core::{Dot, ReplicaId};
+    use atoll_store::engine::{Batch, Engine as _, MemoryEngine};
+    use atoll_store::records::arrival;
+
     use super::*;
 
     #[test]
@@ -72,5 +88,26 @@ mod tests {
             assert_eq!(nested, excludes);
             assert!(!is_blocked());
         }
+    }
+
+    #[test]
+    fn a_scan_holds_the_gate_while_it_visits_an_entry() {
+        let (engine, mut batch) = (MemoryEngine::new(), Batch::new());
+        let record: Vec<u8> = arrival::encode(&Arrival {
+            index: 1,
+            dot: Dot::new(ReplicaId(1), 1),
+            sender: None,
+            frame: "frame".into(),
+        });
+        batch.put(Family::Arrival, &arrival::key(1), &record);
+        engine.commit(&batch).unwrap();
+        let (gates, mut was_held) = (LogGates::new(0), false);
+        let mut visit = |_: Arrival| {
+            was_held = gates.locks[0].try_lock().is_err();
+            true
+        };
+        gates.scan(&engine, 1, &mut visit).unwrap();
+        assert!(was_held);
+        assert!(gates.locks[0].try_lock().is_ok());
     }
 }

@@ -52,7 +52,7 @@ impl Data {
                 bytes += arrival.frame.len();
                 bytes < LOG_BYTES_MAX
             };
-            data.snapshot(|read| atoll_store::log::read(read, from, &mut visit))?;
+            data.snapshot(|read| data.0.log_gates.scan(read, from, &mut visit))?;
             lists.retain(|root, regions| {
                 regions.len() > 1
                     && data

@@ -325,7 +325,7 @@ impl Region {
         raft: Bytes,
         deadline: Option<Instant>,
     ) -> Result<Option<Group>, StoreError> {
-        let prepared = Budgeted::attempt(&*self.engine, deadline, |read| {
+        let prepared = Budgeted::attempt_apply(&*self.engine, deadline, |read| {
             self.prepare(read, commands, raft, Abandon::OnLargeRepliesOrSpill)
         });
         match prepared {

@@ -20,13 +20,33 @@ pub struct Budgeted<'a> {
     read: &'a dyn Read,
     spent: AtomicUsize,
     deadline: Option<Instant>,
+    may_load_entries: bool,
 }
 
 impl<'a> Budgeted<'a> {
     /// What `work` makes of `read`; `None` if it would have read too much, or beyond `deadline`, as on a slow disk.
+    /// Also `None` if it needs a log entry, whose size is unknown until it is loaded.
     pub fn attempt<T>(
         read: &'a dyn Read,
         deadline: Option<Instant>,
+        work: impl FnOnce(&dyn Read) -> T,
+    ) -> Option<T> {
+        Self::run(read, deadline, false, work)
+    }
+
+    /// The same for apply, which may load log entries, because a node applies one group at a time.
+    pub(crate) fn attempt_apply<T>(
+        read: &'a dyn Read,
+        deadline: Option<Instant>,
+        work: impl FnOnce(&dyn Read) -> T,
+    ) -> Option<T> {
+        Self::run(read, deadline, true, work)
+    }
+
+    fn run<T>(
+        read: &'a dyn Read,
+        deadline: Option<Instant>,
+        may_load_entries: bool,
         work: impl FnOnce(&dyn Read) -> T,
     ) -> Option<T> {
         let spent = AtomicUsize::new(0);
@@ -34,9 +54,17 @@ impl<'a> Budgeted<'a> {
             read,
             spent,
             deadline,
+            may_load_entries,
         };
         let made = work(&budgeted);
         (budgeted.spent.into_inner() <= BUDGET).then_some(made)
+    }
+
+    fn check_family(&self, family: Family) -> Result<(), EngineError> {
+        if family == Family::Arrival && !self.may_load_entries {
+            return self.give_up();
+        }
+        Ok(())
     }
 
     fn spend(&self, cost: usize) -> Result<(), EngineError> {
@@ -62,10 +90,12 @@ impl<'a> Budgeted<'a> {
 
 impl Read for Budgeted<'_> {
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
+        self.check_family(family)?;
         self.pay_for(self.read.get(family, key)?)
     }
 
     fn get_uncached(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
+        self.check_family(family)?;
         self.pay_for(self.read.get_uncached(family, key)?)
     }
 
@@ -77,6 +107,7 @@ impl Read for Budgeted<'_> {
         direction: Direction,
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
+        self.check_family(family)?;
         let mut paying =
             |key: &[u8], value: &[u8]| match self.spend(RECORD + key.len() + value.len()) {
                 Ok(()) => visit(key, value),
@@ -127,5 +158,15 @@ mod tests {
         assert_eq!(scan(b"many", None), None);
         assert_eq!(scan(b"deleted", None), None);
         assert_eq!(scan(b"one", Some(Instant::now())), None);
+    }
+
+    #[test]
+    fn only_an_attempt_of_apply_loads_log_entries() {
+        let engine = super::super::MemoryEngine::new();
+        let get = |read: &dyn Read| read.get(Family::Arrival, b"1").is_ok();
+        let scan = |read: &dyn Read| crate::log::read(read, 0, &mut |_| true).is_ok();
+        assert_eq!(Budgeted::attempt(&engine, None, get), None);
+        assert_eq!(Budgeted::attempt(&engine, None, scan), None);
+        assert_eq!(Budgeted::attempt_apply(&engine, None, get), Some(true));
     }
 }
