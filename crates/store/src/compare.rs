@@ -5,7 +5,7 @@
 
 mod discounts;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::ops::Bound;
 
@@ -34,7 +34,7 @@ use crate::part::{self, Part, Size};
 use crate::records::difference::Difference;
 use crate::records::{deferred, slot, slot_key};
 use crate::transaction::Transaction;
-use crate::{log, query};
+use crate::{footprint, log, query};
 
 /// Above every slot's key.
 pub const END: Bytes = Bytes::from_static(part::END);
@@ -43,6 +43,9 @@ const CHUNK: Size = Size {
     records: 2048,
     bytes: 256 << 10,
 };
+
+/// How much an excerpt may grow while it is advanced. Slots that were written and removed meanwhile stay in it.
+const GROWTH_BYTES_MAX: usize = 8 << 20;
 
 /// The records of all slots from `from` to before `to`, at one vector.
 #[derive(Clone, PartialEq, Eq, Message)]
@@ -86,6 +89,18 @@ pub struct Excerpt {
     vector: VersionVector,
     slots: BTreeMap<Bytes, Slot>,
     drops: Drops,
+    limit: Limit,
+}
+
+/// What bounds the memory of an excerpt.
+#[derive(Clone, Debug)]
+enum Limit {
+    /// It may grow by this many bytes.
+    Growth(usize),
+    /// It has ignored a write, and must not be compared.
+    Exceeded,
+    /// It keeps only these slots and their ancestors. For work that must not fail, such as apply.
+    Slots(BTreeSet<Bytes>),
 }
 
 /// The digest of consecutive chunks. Unlike an [`Excerpt`], it holds no slots, and cannot be advanced to another vector.
@@ -159,7 +174,7 @@ impl Records {
     fn apply_deferred(&mut self, read: &dyn Read) -> Result<(), StoreError> {
         let (stored, end) = (self.clone().decode()?, deferred::slice_key(&self.to));
         let (mut excerpt, one) = (
-            stored.clone(),
+            stored.clone().with_fixed_slots(),
             Size {
                 records: 1,
                 ..CHUNK
@@ -221,6 +236,7 @@ impl Records {
             vector: self.vector.try_into()?,
             slots,
             drops: Drops::default(),
+            limit: Limit::Growth(GROWTH_BYTES_MAX),
         })
     }
 }
@@ -245,10 +261,20 @@ impl Repair {
             values,
         }
         .decode()
+        .map(Excerpt::with_fixed_slots)
     }
 }
 
 impl Excerpt {
+    fn with_fixed_slots(mut self) -> Excerpt {
+        self.limit = Limit::Slots(self.slots.keys().cloned().collect());
+        self
+    }
+
+    fn is_exceeded(&self) -> bool {
+        matches!(self.limit, Limit::Exceeded)
+    }
+
     /// Where it ends.
     #[must_use]
     pub fn to(&self) -> &Bytes {
@@ -287,7 +313,7 @@ impl Excerpt {
     /// Applies the entries of a later vector, all of which the log has to have. Derives no discounts from their twins.
     ///
     /// # Errors
-    /// When the log cannot be read, or no longer reaches back.
+    /// When the log cannot be read, or no longer reaches back. [`StoreError::Inconclusive`] if the excerpt grows too much.
     pub fn advance(&mut self, log: &dyn Read, to: &VersionVector) -> Result<(), StoreError> {
         let mut failed = None;
         if !self.vector.covers_all(to) {
@@ -299,8 +325,11 @@ impl Excerpt {
                         .map(|entry| self.apply(&entry))
                         .err();
                 }
-                failed.is_none() && !self.vector.covers_all(to)
+                failed.is_none() && !self.is_exceeded() && !self.vector.covers_all(to)
             })?;
+        }
+        if self.is_exceeded() {
+            return Err(StoreError::Inconclusive);
         }
         self.vector = to.clone();
         self.slots
@@ -370,6 +399,11 @@ impl Excerpt {
         self.vector.raise(entry.dot);
         self.vector.raise(entry.version_dot());
     }
+}
+
+fn held_bytes(key: &[u8], slot: &Slot) -> usize {
+    let bytes = |one: &Version| one.content.value_bytes() + one.provenance.keeps.bytes();
+    key.len() + footprint::slot_bytes(slot) + slot.siblings.iter().map(bytes).sum::<usize>()
 }
 
 /// The record of what is compared of a slot.
@@ -447,12 +481,28 @@ impl WriteState for Excerpt {
         if key >= self.to || (key < self.from && !self.from.starts_with(&key)) {
             return;
         }
+        match &self.limit {
+            Limit::Growth(room) => {
+                let freed: usize = self.get(&key).map_or(0, |old| held_bytes(&key, old));
+                let left: Option<usize> = (*room + freed).checked_sub(held_bytes(&key, &slot));
+                self.limit = left.map_or(Limit::Exceeded, Limit::Growth);
+            }
+            Limit::Exceeded => return,
+            Limit::Slots(kept) => {
+                let mut later =
+                    kept.range::<[u8], _>((Bound::Included(&key[..]), Bound::Unbounded));
+                if later.next().is_none_or(|next| !next.starts_with(&key)) {
+                    return;
+                }
+            }
+        }
         for version in &mut slot.siblings {
             // Only the versions of the current entry are not covered yet.
             if !self.vector.covers(version.dot) {
                 *version = version.detached();
             }
         }
+        slot.siblings.shrink_to_fit();
         self.slots.insert(key, slot);
     }
 
@@ -532,5 +582,33 @@ mod tests {
         let version: &Version = &excerpt.get(&slot_key::encode(&root)).unwrap().siblings[0];
         assert_eq!(version.content, Content::Value(Value::json("2")));
         assert_eq!(version.provenance.keeps, ancestors(Bytes::from("1")));
+    }
+
+    #[test]
+    fn many_removed_slots_make_a_comparison_inconclusive_but_not_a_repair() {
+        let root = SlotName::root(&"c".parse().unwrap(), &"k".parse().unwrap());
+        let churn = |excerpt: &mut Excerpt, distinct: usize| {
+            for number in 0..10_000_usize {
+                let name: String = format!("{:x<1000}", number % distinct);
+                excerpt.put_slot(
+                    &root.at(Path::root().child(name.as_bytes())),
+                    Slot::default(),
+                );
+            }
+            excerpt.advance(&crate::engine::MemoryEngine::new(), &VersionVector::new())
+        };
+        let everything = Records {
+            to: END,
+            ..Records::default()
+        };
+        let mut compared: Excerpt = everything.decode().unwrap();
+        assert_eq!(churn(&mut compared, 2), Ok(()));
+        let mut repaired: Excerpt = compared.clone().with_fixed_slots();
+        assert_eq!(churn(&mut compared, 10_000), Err(StoreError::Inconclusive));
+        assert!(compared.keys().count() < GROWTH_BYTES_MAX / 1000);
+        // A drop of the collection removes the slots, and later writes must restore them.
+        repaired.slots.clear();
+        assert_eq!(churn(&mut repaired, 10_000), Ok(()));
+        assert_eq!(repaired.keys().count(), 2);
     }
 }

@@ -26,6 +26,11 @@ pub enum StoreError {
     /// Somebody lacks entries that the log has dropped.
     #[error("the requested log entries have been truncated")]
     Truncated,
+    /// An excerpt would grow too large on its way to a later vector.
+    #[error(
+        "the comparison is inconclusive, because too much was written to the compared keys meanwhile; try again"
+    )]
+    Inconclusive,
     /// A text names a version that is not stored.
     #[error("the content of a compacted text is missing")]
     NoWhole,

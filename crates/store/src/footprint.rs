@@ -95,7 +95,7 @@ pub fn overhead_bytes(slots: &[(Path, Slot)]) -> usize {
     slots.iter().map(|(_, slot)| slot_bytes(slot)).sum()
 }
 
-fn slot_bytes(slot: &Slot) -> usize {
+pub(crate) fn slot_bytes(slot: &Slot) -> usize {
     let versions = slot.siblings.iter();
     let lineages = versions.filter(|version| version.provenance.lineage.is_some());
     size_of::<(Path, Slot)>()
