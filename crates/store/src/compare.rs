@@ -44,7 +44,7 @@ const CHUNK: Size = Size {
     bytes: 256 << 10,
 };
 
-/// How much an excerpt may grow while it is advanced. Slots that were written and removed meanwhile stay in it.
+/// How much an excerpt may grow while it is advanced. Removed slots stay in it if they have a history.
 const GROWTH_BYTES_MAX: usize = 8 << 20;
 
 /// The records of all slots from `from` to before `to`, at one vector.
@@ -484,7 +484,14 @@ impl WriteState for Excerpt {
         match &self.limit {
             Limit::Growth(room) => {
                 let freed: usize = self.get(&key).map_or(0, |old| held_bytes(&key, old));
-                let left: Option<usize> = (*room + freed).checked_sub(held_bytes(&key, &slot));
+                let available: usize = *room + freed;
+                // An absent slot reads the same, and a busy queue leaves one of these for each element.
+                if slot == Slot::default() {
+                    self.slots.remove(&key);
+                    self.limit = Limit::Growth(available);
+                    return;
+                }
+                let left: Option<usize> = available.checked_sub(held_bytes(&key, &slot));
                 self.limit = left.map_or(Limit::Exceeded, Limit::Growth);
             }
             Limit::Exceeded => return,
@@ -538,7 +545,7 @@ mod tests {
         };
         let mut excerpt: Excerpt = range.decode().unwrap();
         for name in b'a'..=b'z' {
-            excerpt.put_slot(&field(name), Slot::default());
+            excerpt.put_slot(&field(name), swept_slot());
         }
         assert_eq!(excerpt.keys().count(), 2);
     }
@@ -584,16 +591,38 @@ mod tests {
         assert_eq!(version.provenance.keeps, ancestors(Bytes::from("1")));
     }
 
+    fn swept_slot() -> Slot {
+        Slot {
+            swept: VersionVector::from_iter([(ReplicaId(1), 1_u64)]),
+            ..Slot::default()
+        }
+    }
+
+    #[test]
+    fn slots_that_are_removed_without_a_trace_do_not_count_as_growth() {
+        let root = SlotName::root(&"c".parse().unwrap(), &"k".parse().unwrap());
+        let everything = Records {
+            to: END,
+            ..Records::default()
+        };
+        let mut excerpt: Excerpt = everything.decode().unwrap();
+        for number in 0..10_000_usize {
+            let name: String = format!("{number:x<1000}");
+            let at: SlotName = root.at(Path::root().child(name.as_bytes()));
+            excerpt.put_slot(&at, swept_slot());
+            excerpt.put_slot(&at, Slot::default());
+        }
+        assert!(!excerpt.is_exceeded());
+        assert_eq!(excerpt.keys().count(), 0);
+    }
+
     #[test]
     fn many_removed_slots_make_a_comparison_inconclusive_but_not_a_repair() {
         let root = SlotName::root(&"c".parse().unwrap(), &"k".parse().unwrap());
         let churn = |excerpt: &mut Excerpt, distinct: usize| {
             for number in 0..10_000_usize {
                 let name: String = format!("{:x<1000}", number % distinct);
-                excerpt.put_slot(
-                    &root.at(Path::root().child(name.as_bytes())),
-                    Slot::default(),
-                );
+                excerpt.put_slot(&root.at(Path::root().child(name.as_bytes())), swept_slot());
             }
             excerpt.advance(&crate::engine::MemoryEngine::new(), &VersionVector::new())
         };
