@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { needs } from "../../support/needs.mjs";
 import { ask, call, processes } from "../../support/store.mjs";
 
-/** Without early flushes and with the allocator's defaults, it is over 100 MB. docs/performance.md has what is measured. */
+/** Without early flushes and with the allocator's defaults, it is over 100 MB. docs/feature-costs.md has what is measured. */
 const GROWTH_MB_MAX = 48;
 const store = await processes({ nodes: ["eu", "us"] });
 await call("PUT", store.couch("eu", "files"));
