@@ -59,6 +59,10 @@ build: setup ## build the atoll binary and the kubectl plugin (dev profile)
 	@ln -sf atoll "$(CARGO_TARGET_DIR)/debug/kubectl-atoll"
 
 PROFILE ?= release
+# `make release` uses PGO by default on the platform that supports it, as .github/workflows/build.yml does.
+ifeq ($(filter release,$(MAKECMDGOALS)) $(PROFILE) $(shell uname -sm),release release Linux x86_64)
+PGO ?= 1
+endif
 WITH_PGO := $(filter-out 0 no,$(PGO))
 PROFILE_DIR := $(CARGO_TARGET_DIR)/$(if $(WITH_PGO),pgo/)$(patsubst dev,debug,$(PROFILE))
 PROFILE_ENV := $(if $(filter release,$(PROFILE)),$(PLAIN_ENV))
@@ -238,7 +242,7 @@ image: binary ## build the container image as an archive; PROFILE=dev uses the d
 
 RELEASE ?= $(CARGO_TARGET_DIR)/release-$(VERSION)
 REPOSITORY ?= atoll
-release: binary ## write the binary, debug file, image, charts, krew manifest, SBOM and checksums to a folder; RELEASE=folder REPOSITORY=… URL=… PROFILE=dev
+release: binary ## write the binary, debug file, image, charts, krew manifest, SBOM and checksums to a folder; RELEASE=folder REPOSITORY=… URL=… PROFILE=dev PGO=0
 	command -v helm >/dev/null || e2e/cluster/build.sh helm
 	python3 scripts/release.py program "$(RELEASE)" "$(BINARY)" --image "$(REPOSITORY)"
 	python3 scripts/release.py finish "$(RELEASE)" --image "$(REPOSITORY)" $(if $(URL),--url "$(URL)")

@@ -15,14 +15,17 @@ jobs:
         # The Linux runners determine the minimum glibc version: docs/develop/releasing.md.
         machine: [ubuntu-22.04, ubuntu-22.04-arm, macos-15]
     runs-on: ${{ matrix.machine }}
-    timeout-minutes: 240
+    # PGO compiles twice, for about 75 CPU-minutes each, and its training may take up to an hour.
+    timeout-minutes: 300
     env:
       CARGO_TARGET_DIR: ${{ github.workspace }}/target
-      PGO: ${{ matrix.machine == 'ubuntu-22.04' && 'yes' || 'no' }}
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
       - uses: ./.github/actions/rust
-      - if: env.PGO == 'yes'
+      - name: Enable profile-guided optimisation
+        if: runner.os == 'Linux' && runner.arch == 'X64'
+        run: echo PGO=1 >> "$GITHUB_ENV"
+      - if: env.PGO == '1'
         uses: ./.github/actions/tools
       - name: Build and package
         shell: bash
