@@ -96,9 +96,48 @@ pub(crate) fn scan(
     Ok(())
 }
 
-/// Only needed if the slot's own checksum does not match.
-pub(super) fn is_intact(list: &[u8]) -> bool {
-    join(items(list))[..] == *list
+/// Recovers the history of a slot whose own checksum does not match, because a repair cannot get history from another node.
+///
+/// One flipped bit is corrected. After wider corruption, the readable versions stay, as they would in the family `history`:
+/// discarding the intact ones would lose their ledger rows.
+pub(super) fn salvage(slot: &mut Slot) {
+    if join(items(&slot.inline_history)) == slot.inline_history {
+        return;
+    }
+    let list: Bytes = std::mem::take(&mut slot.inline_history);
+    if let Some(original) = correct_one_bit(&list) {
+        slot.inline_history = original;
+        return;
+    }
+    let ends: Vec<HistoryEnd> = std::mem::take(&mut slot.history);
+    for version in items(&list).filter_map(|item| decode_item(&list, item).ok()) {
+        let is_expected: bool = ends.iter().any(|end| {
+            (end.class, end.last.replica) == (version.class, version.dot.replica)
+                && (end.first..=end.last.seq).contains(&version.dot.seq)
+        });
+        if is_expected && let Some(longer) = with(&slot.inline_history, &version, BYTES_MAX) {
+            slot.inline_history = longer;
+            slot.note_history(&version);
+        }
+    }
+}
+
+/// At this length, each flipped bit changes a CRC32C differently.
+fn correct_one_bit(list: &[u8]) -> Option<Bytes> {
+    if list.len() > BYTES_MAX {
+        return None;
+    }
+    let mut candidate: Vec<u8> = list.to_vec();
+    for bit in 0..list.len() * 8 {
+        let mask: u8 = 1 << (bit % 8);
+        candidate[bit / 8] ^= mask;
+        let (body, checksum) = candidate.split_last_chunk::<CHECKSUM_BYTES>()?;
+        if crc32c::crc32c(body) == u32::from_le_bytes(*checksum) {
+            return Some(candidate.into());
+        }
+        candidate[bit / 8] ^= mask;
+    }
+    None
 }
 
 fn id(class: Class, dot: Dot) -> [u8; ID_BYTES] {
@@ -203,25 +242,29 @@ mod tests {
     }
 
     #[test]
-    fn a_corrupt_slot_keeps_its_inline_history_only_if_that_is_intact() {
-        let slot = slot_with(&[1, 2]);
-        let record = encode_checked(&slot);
-        let end = record.len() - CHECKSUM_BYTES;
-        for position in end - slot.inline_history.len()..record.len() {
-            let mut corrupt = record.clone();
-            corrupt[position] ^= 1;
-            let kept = if position < end {
-                Slot::default()
-            } else {
-                slot.clone()
-            };
-            assert_eq!(
-                decode_or_mark(corrupt.into()),
-                Ok(Slot {
-                    is_damaged: true,
-                    ..kept
-                })
-            );
+    fn a_flipped_bit_in_inline_history_loses_no_version() {
+        let mut slot: Slot = slot_with(&[1, 2]);
+        let record: Vec<u8> = encode_checked(&slot);
+        let start: usize = record.len() - CHECKSUM_BYTES - slot.inline_history.len();
+        slot.is_damaged = true;
+        for bit in start * 8..record.len() * 8 {
+            let mut corrupt: Vec<u8> = record.clone();
+            corrupt[bit / 8] ^= 1_u8 << (bit % 8);
+            assert_eq!(decode_or_mark(corrupt.into()).unwrap(), slot);
+        }
+    }
+
+    #[test]
+    fn the_other_versions_survive_a_corrupt_one() {
+        let slot: Slot = slot_with(&[1, 2, 3]);
+        let mut kept: Slot = slot_with(&[2, 3]);
+        kept.is_damaged = true;
+        // The first version's class, origin, sequence number and format.
+        for offset in [0, 1, 9, HEADER_BYTES] {
+            let mut record: Vec<u8> = encode_checked(&slot);
+            let start: usize = record.len() - CHECKSUM_BYTES - slot.inline_history.len();
+            record[start + offset] ^= 0xFF;
+            assert_eq!(decode_or_mark(record.into()).unwrap(), kept);
         }
     }
 }

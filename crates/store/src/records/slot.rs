@@ -162,11 +162,7 @@ pub fn decode_or_mark(bytes: Bytes) -> Result<Slot, BadRecord> {
     }
     let mut slot = slot.unwrap_or_default();
     slot.is_damaged = true;
-    // A repair keeps the history, and would give corrupt versions a valid checksum.
-    if !super::inline_history::is_intact(&slot.inline_history) {
-        slot.inline_history = Bytes::new();
-        slot.history.clear();
-    }
+    super::inline_history::salvage(&mut slot);
     Ok(slot)
 }
 
