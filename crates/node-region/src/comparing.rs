@@ -32,11 +32,16 @@ use crate::state_rpc::{NotGiven, Peer, Wants};
 use atoll_node_host::chores;
 use atoll_node_host::host::Host;
 use atoll_node_host::traffic::Purpose;
+use atoll_node_raft::suspects::Suspects;
 
 /// Between two rounds, and after a question that nobody has answered.
 const REST: Duration = Duration::from_secs(10);
 /// How long one side waits for the other's entries.
 const REACHED_WITHIN: Duration = Duration::from_secs(5);
+/// A range that cannot be judged for this long counts as a difference. Elections and bursts of writes are shorter.
+const UNJUDGED_MAX: Duration = Duration::from_secs(60);
+/// The most chunks that are compared again before the round continues.
+const RECHECKS_MAX: usize = 64;
 const DAY_MS: u64 = 86_400_000;
 
 /// Anti-entropy: finds and repairs slots that differ between nodes.
@@ -47,11 +52,13 @@ pub struct Comparing {
     members: Arc<MemberView>,
     rollback: Arc<RollbackCheck>,
     found: Mutex<Found>,
+    /// What this node saw differ, until it sees it equal. A judgment may lack the differing node, and a leader may restart.
+    mismatches: Suspects,
 }
 
 #[derive(Default)]
 struct Found {
-    /// When the last whole round began.
+    /// When the last whole round began that left nothing suspected.
     round_began: Duration,
     /// What differs and is not repaired, by slot.
     open: BTreeMap<Bytes, Difference>,
@@ -74,6 +81,7 @@ impl Comparing {
             members: Arc::clone(members),
             rollback: Arc::clone(rollback),
             found: Mutex::default(),
+            mismatches: Suspects::default(),
         })
     }
 
@@ -85,6 +93,7 @@ impl Comparing {
 pub(crate) async fn walk(inner: Arc<Comparing>) {
     let (mut from, mut began, mut peer, mut failures) = (Bytes::new(), Duration::ZERO, None, 0);
     let (mut pause, mut stride) = (REST, Stride::default());
+    let (mut whole_round_began, mut recheck_at) = (Duration::ZERO, Duration::ZERO);
     loop {
         chores::rest(pause).await;
         pause = REST;
@@ -108,11 +117,15 @@ pub(crate) async fn walk(inner: Arc<Comparing>) {
                 )
             });
         }
+        if inner.host.clock.elapsed() >= recheck_at {
+            Box::pin(inner.recheck(peer.as_mut().map(|(_, peer)| peer))).await;
+            recheck_at = inner.host.clock.elapsed() + REST;
+        }
         let asked = peer.as_mut().map(|(_, peer)| peer);
         match Box::pin(inner.compare_next(from.clone(), asked, &mut stride)).await {
             Ok((to, rest)) if to < compare::END => (from, pause) = (to, rest),
             Ok((_, rest)) => {
-                inner.found().round_began = began;
+                whole_round_began = began;
                 (from, pause, failures) = (Bytes::new(), rest.max(REST), 0);
                 stride = Stride::default();
             }
@@ -122,6 +135,7 @@ pub(crate) async fn walk(inner: Arc<Comparing>) {
                 stride = Stride::default();
             }
         }
+        inner.confirm_round(whole_round_began);
     }
 }
 
@@ -135,6 +149,16 @@ fn with_data(catalog: &Catalog) -> Vec<&Member> {
 
 impl Comparing {
     pub(crate) fn compared_status(&self) -> Option<ComparedStatus> {
+        self.status_at(self.host.clock.elapsed())
+    }
+
+    fn status_at(&self, now: Duration) -> Option<ComparedStatus> {
+        let overdue: usize = self.raft.published.suspects.failing_for(UNJUDGED_MAX, now);
+        let unjudged: usize = if overdue > 0 && self.can_compare() {
+            overdue
+        } else {
+            0
+        };
         let (is_at_level, leads, now_ms) = (
             self.raft.catalog().level >= Level::COMPARING,
             self.raft.group.leads(),
@@ -142,13 +166,13 @@ impl Comparing {
         );
         let found = self.found();
         is_at_level.then(|| ComparedStatus {
-            oldest_seconds: self
-                .host
-                .clock
-                .elapsed()
-                .saturating_sub(found.round_began)
-                .as_secs_f64(),
-            differences: if leads { found.open.len() as u64 } else { 0 },
+            oldest_seconds: now.saturating_sub(found.round_began).as_secs_f64(),
+            // An open difference can also be unjudged.
+            differences: if leads {
+                found.open.len().max(unjudged) as u64
+            } else {
+                0
+            },
             repaired: found
                 .repaired_ms
                 .iter()
@@ -201,6 +225,41 @@ impl Comparing {
         members.remove(place);
         let next = members.get((place + failures) % members.len().max(1))?;
         Some((next.region.clone(), self.members.addresses_of(&next.region)))
+    }
+
+    fn suspect(&self, range: Range) {
+        self.mismatches.add(range.clone());
+        self.raft.published.suspects.add(range);
+    }
+
+    /// Shows a whole round in the status, unless a range is still suspected.
+    fn confirm_round(&self, began: Duration) {
+        if self.mismatches.is_empty() && self.raft.published.suspects.is_empty() {
+            self.found().round_began = began;
+        }
+    }
+
+    /// Compares earlier mismatches again, up to the first that remains.
+    async fn recheck(&self, mut peer: Option<&mut Peer>) {
+        for _ in 0..RECHECKS_MAX {
+            let Some(range) = self.mismatches.current().filter(|_| self.can_compare()) else {
+                return;
+            };
+            match Box::pin(self.compare_chunk(range.from.clone(), peer.as_deref_mut())).await {
+                Ok((to, pause)) => {
+                    // A chunk that still differs has been queued again.
+                    self.mismatches.finish(to);
+                    tokio::time::sleep(pause).await;
+                }
+                Err(why) => {
+                    chores::failed(why);
+                    self.mismatches.postpone(self.host.clock.elapsed());
+                }
+            }
+            if self.mismatches.contains(&range.from) {
+                return;
+            }
+        }
     }
 
     /// Compares the next slots. Answers with where they end, and how long to rest.
@@ -280,7 +339,7 @@ impl Comparing {
         };
         let Some(peer) = peer.filter(|_| !mine.is_damaged()) else {
             if mine.is_damaged() {
-                self.raft.published.suspects.add(range(&mine));
+                self.suspect(range(&mine));
             }
             return Ok((mine.to().clone(), comparing::pause(read, Duration::ZERO, 1)));
         };
@@ -302,7 +361,7 @@ impl Comparing {
             .timed(move |log| mine.advance(log, &theirs).map(|()| mine.digest()))
             .await?;
         if digest.to_be_bytes() != answer.digest[..] {
-            self.raft.published.suspects.add(compared.clone());
+            self.suspect(compared.clone());
         }
         Ok((
             compared.to,
@@ -411,6 +470,8 @@ impl Comparing {
 
 #[cfg(test)]
 mod tests {
+    use atoll_store::engine::{Batch, Family};
+
     use super::*;
     use crate::fixture::{Fixture, ME};
 
@@ -428,5 +489,67 @@ mod tests {
         eu.rollback.compare_with_the_past();
         let rejected = comparing.answer(question).await;
         assert!(matches!(rejected, Err(NotGiven::NotNow(_))));
+    }
+
+    #[tokio::test]
+    async fn a_failed_judgment_keeps_its_range() {
+        let eu = Fixture::new().await;
+        let comparing = Comparing::new(&eu.host, &eu.raft, &eu.board, &eu.members, &eu.rollback);
+        let suspects: &Suspects = &eu.raft.published.suspects;
+        eu.peer_reports(ME, 100);
+        eu.rollback.compare_with_the_past();
+        suspects.add(Range::below(Vec::new()));
+        let range: Range = suspects.next().await;
+        assert!(Box::pin(comparing.work_on(range.clone())).await.is_err());
+        assert_eq!(suspects.current(), Some(range));
+        assert_eq!(suspects.failing_for(Duration::ZERO, Duration::MAX), 1);
+    }
+
+    #[tokio::test]
+    async fn the_status_shows_an_unjudged_range_until_a_retry_succeeds() {
+        let eu = Fixture::new().await;
+        let comparing = Comparing::new(&eu.host, &eu.raft, &eu.board, &eu.members, &eu.rollback);
+        let suspects: &Suspects = &eu.raft.published.suspects;
+        let after_round = |now: Duration| {
+            comparing.confirm_round(now);
+            let status: ComparedStatus = comparing.status_at(now).unwrap();
+            (
+                Duration::from_secs_f64(status.oldest_seconds),
+                status.differences,
+            )
+        };
+        suspects.add(Range::below(Vec::new()));
+        assert!(suspects.current().is_some());
+        suspects.postpone(Duration::ZERO);
+        assert_eq!(after_round(REST), (REST, 0));
+        assert_eq!(after_round(UNJUDGED_MAX), (UNJUDGED_MAX, 1));
+
+        let range: Range = suspects.next().await;
+        Box::pin(comparing.work_on(range)).await.unwrap();
+        assert_eq!(after_round(UNJUDGED_MAX), (Duration::ZERO, 0));
+    }
+
+    #[tokio::test]
+    async fn a_mismatch_is_reported_again_until_it_is_gone() {
+        let eu = Fixture::new().await;
+        let comparing = Comparing::new(&eu.host, &eu.raft, &eu.board, &eu.members, &eu.rollback);
+        let suspects: &Suspects = &eu.raft.published.suspects;
+        let (mut corrupt, mut remove) = (Batch::new(), Batch::new());
+        corrupt.put(Family::State, b"k", b"corrupt");
+        remove.delete(Family::State, b"k");
+        eu.raft.engine.commit(&corrupt).unwrap();
+        Box::pin(comparing.compare_chunk(Bytes::new(), None))
+            .await
+            .unwrap();
+        suspects.finish(suspects.current().unwrap().to);
+        comparing.confirm_round(REST);
+        assert_eq!(comparing.found().round_began, Duration::ZERO);
+
+        Box::pin(comparing.recheck(None)).await;
+        suspects.finish(suspects.current().unwrap().to);
+        eu.raft.engine.commit(&remove).unwrap();
+        Box::pin(comparing.recheck(None)).await;
+        comparing.confirm_round(REST);
+        assert_eq!(comparing.found().round_began, REST);
     }
 }

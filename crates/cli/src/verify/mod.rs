@@ -227,6 +227,9 @@ impl Verdict {
             ));
         }
         match self.different {
+            0 if self.stored_error.is_some() => {
+                text.push_str(&format!("? Verification of {regions} is incomplete"))
+            }
             0 => text.push_str(&format!(
                 "✓ {regions} are equal at log positions {}",
                 wording::vector(&self.vector)
@@ -237,5 +240,28 @@ impl Verdict {
             )),
         }
         text
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn regions_are_not_called_equal_after_an_inconclusive_comparison() {
+        let mut verdict = Verdict {
+            regions: vec!["eu".to_owned(), "us".to_owned()],
+            not_compared: Vec::new(),
+            vector: Vector::new(),
+            collections: Vec::new(),
+            ledger_rows: 0,
+            stored: None,
+            stored_error: None,
+            different: 0,
+            differences: Vec::new(),
+        };
+        assert!(verdict.table().contains("are equal"));
+        verdict.stored_error = Some("inconclusive".to_owned());
+        assert!(!verdict.table().contains("are equal"));
     }
 }

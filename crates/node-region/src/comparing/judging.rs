@@ -22,6 +22,7 @@ use crate::state_rpc::comparing::{Answer, Question, Range};
 use crate::state_rpc::{Peer, Wants};
 use atoll_node_host::chores;
 use atoll_node_host::traffic::Purpose;
+use atoll_node_raft::suspects::Suspects;
 
 /// What stays open is judged again so often.
 const AGAIN_EVERY: Duration = Duration::from_secs(5);
@@ -66,53 +67,65 @@ struct Witness {
 }
 
 pub(crate) async fn drive(inner: Arc<Comparing>) {
+    let suspects: &Suspects = &inner.raft.published.suspects;
+    let (mut backoff, mut progressed) = (PAUSE_MIN, Duration::ZERO);
     loop {
-        let Ok(mut range) =
-            tokio::time::timeout(AGAIN_EVERY, inner.raft.published.suspects.next()).await
-        else {
-            let open: Vec<_> = inner.found().open.keys().map(Range::of).collect();
-            open.into_iter()
-                .for_each(|range| inner.raft.published.suspects.add(range));
+        let next: Option<Range> = tokio::time::timeout(AGAIN_EVERY, suspects.next())
+            .await
+            .ok();
+        let began: Duration = inner.host.clock.elapsed();
+        // A range that keeps failing must not hold up the open differences.
+        if next.is_none() || (backoff > PAUSE_MIN && began >= progressed + AGAIN_EVERY) {
+            inner.suspect_open();
+        }
+        let Some(range) = next else {
             continue;
         };
-        if let Some(leader) = inner.raft.group.followed() {
-            inner.found().open.clear();
-            let region = inner.raft.identity.region.clone();
-            inner
-                .tell(
-                    Peer::at(
-                        inner.host.dialer_to(&region),
-                        region,
-                        vec![leader.node.address],
-                    ),
-                    range,
-                )
-                .await;
-            continue;
-        }
-        while range.from < range.to {
-            let began = inner.host.clock.elapsed();
-            range.from = match Box::pin(inner.judge(range.clone())).await {
-                Ok(judged) => judged.to,
-                Err(why) => {
+        match Box::pin(inner.work_on(range)).await {
+            Ok(()) => (backoff, progressed) = (PAUSE_MIN, inner.host.clock.elapsed()),
+            Err(why) => {
+                // A node that is recovering or retired reports that state instead.
+                if inner.can_compare() {
                     chores::failed(why);
-                    range.to.clone()
                 }
-            };
-            chores::rest(
-                inner
-                    .host
-                    .clock
-                    .elapsed()
-                    .saturating_sub(began)
-                    .clamp(PAUSE_MIN, AGAIN_EVERY),
-            )
-            .await;
+                backoff = (backoff * 2).min(AGAIN_EVERY);
+            }
         }
+        let work: Duration = inner.host.clock.elapsed().saturating_sub(began);
+        chores::rest(work.clamp(backoff, AGAIN_EVERY)).await;
     }
 }
 
 impl Comparing {
+    fn suspect_open(&self) {
+        let open: Vec<Range> = self.found().open.keys().map(Range::of).collect();
+        for range in open {
+            self.raft.published.suspects.add(range);
+        }
+    }
+
+    /// Judges the first slots of the current suspect, or hands it to the leader. After an error, it stays suspected.
+    pub(super) async fn work_on(&self, range: Range) -> Result<(), String> {
+        let reached: Result<Bytes, String> = if let Some(leader) = self.raft.group.followed() {
+            self.suspect_open();
+            self.found().open.clear();
+            let region: RegionName = self.raft.identity.region.clone();
+            let peer = Peer::at(
+                self.host.dialer_to(&region),
+                region,
+                vec![leader.node.address],
+            );
+            let to: Bytes = range.to.clone();
+            self.tell(peer, range).await.map(|()| to)
+        } else {
+            Box::pin(self.judge(range)).await.map(|judged| judged.to)
+        };
+        let suspects: &Suspects = &self.raft.published.suspects;
+        let to: Bytes = reached.inspect_err(|_| suspects.postpone(self.host.clock.elapsed()))?;
+        suspects.finish(to);
+        Ok(())
+    }
+
     /// Judges the first slots of a range.
     pub async fn judge(&self, mut range: Range) -> Result<Judged, String> {
         let mut judged: Judged = Box::pin(self.judge_once(range.clone())).await?;
@@ -302,22 +315,24 @@ impl Comparing {
             .into_iter()
             .filter_map(|replica| catalog.regions.name(replica))
         {
-            self.tell(
-                Peer::new(&self.host, &self.members, region.clone()),
-                range.clone(),
-            )
-            .await;
+            // The difference stays open, so a region that misses this is told again.
+            let _ = self
+                .tell(
+                    Peer::new(&self.host, &self.members, region.clone()),
+                    range.clone(),
+                )
+                .await;
         }
         Ok(unrepaired)
     }
 
-    /// One that does not hear it comes to these slots by itself.
-    async fn tell(&self, mut leader: Peer, range: Range) {
-        let _ = progress::timeout(
+    async fn tell(&self, mut leader: Peer, range: Range) -> Result<(), String> {
+        progress::timeout(
             ANSWER_WITHIN,
             leader.ask::<()>(&self.raft, &self.board, Wants::Look(range)),
         )
-        .await;
+        .await
+        .map_err(|e| e.to_string())?
     }
 }
 

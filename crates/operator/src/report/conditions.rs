@@ -439,10 +439,7 @@ fn converged(found: &Found<'_>) -> ConditionState {
         .map(|(region, _)| region.to_string())
         .collect();
     if behind.is_empty() {
-        let equal = compared()
-            .next()
-            .map_or("", |_| ", and anti-entropy repair finds no difference");
-        let message = format!("no region lags by more than {max}{equal}");
+        let message = format!("no region lags by more than {max}");
         return ConditionState::new(kind, Holds::True, ConditionReason::InStep, message);
     }
     let message = format!("lagging by more than {max}: {}", behind.join(", "));
