@@ -105,7 +105,7 @@ pub(crate) async fn run_reserved<T: Send + 'static>(
 
 /// Apply stops counting at the allowance, so the need is a lower bound. The largest allowance of a standard node exceeds the work
 /// limit of a Redis transaction and the largest entry together.
-fn with_sufficient_limit(error: MemoryError) -> MemoryError {
+pub(crate) fn with_sufficient_limit(error: MemoryError) -> MemoryError {
     match error {
         MemoryError::NodeTooSmall {
             limit_bytes,

@@ -2,6 +2,7 @@
 //!
 //! The size of a read is unknown in advance, so its reservation grows while it runs. Growing never waits: a read that finds the
 //! memory in use discards what it has loaded, and queues for a larger reservation. A waiting read thus holds no memory.
+//! A read that is too large for the node [counts the rest](atoll_store::recount), so that its error names a limit that suffices.
 
 use std::ops::{Bound, ControlFlow};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -15,6 +16,7 @@ use atoll_store::engine::{Direction, EngineError, Family, Read, Visit};
 use atoll_store::query::{self, Slots};
 use atoll_store::{StoreError, footprint};
 
+use super::allowance::with_sufficient_limit;
 use super::log_gates::LogGate;
 use super::{Data, DataError};
 
@@ -28,6 +30,10 @@ const ROW_BYTES: usize = 32;
 pub(crate) const VALUE_COPIES: usize = 4;
 /// The memory for a full page of results.
 const RESPONSE_BYTES: usize = 48 << 20;
+/// Bounds the time that a rejected read spends counting: about ten million short records, or 2 GiB of long ones.
+const COUNTED_BYTES_MAX: usize = 8 << 30;
+/// The named limit leaves this much for other work, which would otherwise keep the read out.
+const HEADROOM_BYTES: usize = 16 << 20;
 /// How often a job tries to get the memory for a read, and its pause after each attempt.
 const JOB_ATTEMPTS: usize = 60;
 const JOB_PAUSE: Duration = Duration::from_secs(1);
@@ -175,6 +181,9 @@ struct Usage {
     kept_bytes: usize,
     /// Why the reservation could not grow, and to how many bytes. The read's own result is void then.
     shortage: Option<(MemoryError, usize)>,
+    /// See [`Read::count_rejected`].
+    is_counting: bool,
+    counted_bytes: usize,
 }
 
 impl Usage {
@@ -186,8 +195,12 @@ impl Usage {
                 .resize_within_limit(wanted, self.may_borrow);
             self.shortage = resized.err().map(|error| (error, wanted));
         }
-        match self.shortage {
+        match &mut self.shortage {
             None => Ok(()),
+            Some((_, most)) if self.is_counting && self.counted_bytes < COUNTED_BYTES_MAX => {
+                *most = wanted.max(*most);
+                Ok(())
+            }
             Some(_) => Err(EngineError::OverBudget),
         }
     }
@@ -207,6 +220,8 @@ impl Meter {
             total_bytes: 0,
             kept_bytes: 0,
             shortage: None,
+            is_counting: false,
+            counted_bytes: 0,
         });
         Meter { usage, log_gate }
     }
@@ -216,13 +231,26 @@ impl Meter {
     }
 
     fn shortage(&self) -> Option<(MemoryError, usize)> {
-        self.usage().shortage
+        let mut usage = self.usage();
+        let (mut error, wanted) = usage.shortage?;
+        if error != MemoryError::Busy {
+            // A smaller size was too large already, so this only computes the error.
+            let resized = usage
+                .reservation
+                .resize_within_limit(wanted + HEADROOM_BYTES, false);
+            // Reads with their own limit, such as Redis commands, do not count the rest. They fit into a standard node.
+            error = with_sufficient_limit(resized.err().unwrap_or(error));
+        }
+        Some((error, wanted))
     }
 
     /// Adds `more_bytes` to the total. `current_bytes` is what the current call has loaded.
     fn charge(&self, more_bytes: usize, current_bytes: usize) -> Result<(), EngineError> {
         let mut usage = self.usage();
         usage.total_bytes += more_bytes;
+        if usage.is_counting {
+            usage.counted_bytes += more_bytes;
+        }
         let bytes = usage.retains.bytes(current_bytes, usage.total_bytes);
         usage.grow_to(bytes)
     }
@@ -268,6 +296,15 @@ impl Read for Metered<'_> {
         let mut usage = self.1.usage();
         let total_bytes = usage.kept_bytes + bytes;
         usage.grow_to(total_bytes)
+    }
+
+    fn count_rejected(&self, count: &mut dyn FnMut(&dyn Read)) {
+        let shortage: Option<(MemoryError, usize)> = self.1.usage().shortage;
+        if matches!(shortage, Some((MemoryError::NodeTooSmall { .. }, _))) {
+            self.1.usage().is_counting = true;
+            count(self);
+            self.1.usage().is_counting = false;
+        }
     }
 
     fn keep_memory(&self, bytes: usize) -> Result<(), EngineError> {
@@ -364,6 +401,45 @@ mod tests {
         read.keep_memory(80 * MIB).unwrap();
         assert_eq!(budget.reserved_bytes(Pool::Reads), 100 * MIB);
         assert!(read.reserve_memory(100 * MIB).is_err());
+    }
+
+    #[test]
+    fn a_rejected_read_names_a_limit_that_suffices() {
+        let engine = MemoryEngine::default();
+        let shortage = |limit_mib: usize, read_mib: usize| {
+            let meter = meter_of(&limited(limit_mib), Retains::Response, false);
+            let read = Metered(&engine, &meter);
+            let load =
+                |read: &dyn Read| (1..=read_mib).all(|mib| read.reserve_memory(mib * MIB).is_ok());
+            let is_loaded: bool = load(&read);
+            read.count_rejected(&mut |counting: &dyn Read| assert!(!is_loaded && load(counting)));
+            assert_eq!(read.reserve_memory(0).is_ok(), is_loaded);
+            meter.shortage()
+        };
+        for (limit_mib, read_mib) in [(160, 256), (512, 337), (512, 400), (512, 3000)] {
+            let Some((MemoryError::NodeTooSmall { needed_bytes, .. }, _)) =
+                shortage(limit_mib, read_mib)
+            else {
+                panic!("{read_mib} MiB fit into {limit_mib} MiB");
+            };
+            assert_eq!(shortage(needed_bytes / MIB, read_mib), None);
+        }
+    }
+
+    #[test]
+    fn counting_is_bounded_and_reserves_nothing() {
+        let (engine, budget) = (MemoryEngine::default(), limited(512));
+        let meter = meter_of(&budget, Retains::Response, false);
+        let read = Metered(&engine, &meter);
+        assert!(read.reserve_memory(400 * MIB).is_err());
+        let mut records: usize = 0;
+        read.count_rejected(&mut |_: &dyn Read| {
+            records = (0..10_000)
+                .filter(|_| meter.charge(MIB, MIB).is_ok())
+                .count();
+        });
+        assert_eq!(records, COUNTED_BYTES_MAX / MIB - 1);
+        assert_eq!(budget.reserved_bytes(Pool::Reads), 0);
     }
 
     #[test]

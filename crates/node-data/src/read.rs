@@ -10,7 +10,7 @@ use atoll_store::engine::Read;
 use atoll_store::kinds;
 use atoll_store::query::{self, Slots};
 use atoll_store::records::slot_key;
-use atoll_store::{Catalog, StoreError, footprint};
+use atoll_store::{Catalog, StoreError, footprint, recount};
 
 use super::{Data, DataError, Retains, lens};
 
@@ -212,18 +212,20 @@ impl Data {
         let is_replaying = self.is_replaying();
         let read_all = move |read: &dyn Read| {
             let (mut items, mut bytes) = (Vec::with_capacity(keys.len()), 0);
-            for (collection, key) in &keys {
+            for (position, (collection, key)) in keys.iter().enumerate() {
+                let count_rest = || count_keys(read, &catalog, &keys[position..], copies_slots);
                 let Some(lens) = catalog.lens(collection) else {
                     continue;
                 };
-                let mut slots = slots_of(read, &lens, key)?;
+                let mut slots = slots_of(read, &lens, key).inspect_err(|_| count_rest())?;
                 if is_replaying && slots.is_empty() {
                     return Ok(Err(DataError::Lagging));
                 }
                 data.hide_expired(&mut slots);
                 if copies_slots {
                     let copy_bytes = footprint::overhead_bytes(&slots) + query::size_of(&slots);
-                    read.reserve_memory(2 * copy_bytes)?;
+                    read.reserve_memory(2 * copy_bytes)
+                        .inspect_err(|_| count_rest())?;
                     read.keep_memory(copy_bytes)?;
                 }
                 let (item, size) = show(&lens, key, &slots);
@@ -236,6 +238,28 @@ impl Data {
             Ok(Ok(items))
         };
         self.read_items(count, read_all, |items| items).await
+    }
+}
+
+/// [Counts](recount) the remaining keys of a rejected read, because a later one can be larger.
+fn count_keys(
+    read: &dyn Read,
+    catalog: &Catalog,
+    keys: &[(CollectionName, Key)],
+    copies_slots: bool,
+) {
+    let mut copied_bytes: usize = 0;
+    for (collection, key) in keys {
+        let Some(lens) = catalog.lens(collection) else {
+            continue;
+        };
+        let bytes: usize = recount::key(read, lens.spec.data_type, collection, key, 0);
+        if copies_slots {
+            copied_bytes += bytes;
+            read.count_rejected(&mut |counting: &dyn Read| {
+                let _ = counting.reserve_memory(copied_bytes + bytes);
+            });
+        }
     }
 }
 

@@ -2,8 +2,12 @@
 //!
 //! The size of a record is no measure of that: a short one decodes to over ten times its size, and a Set's elements are in its paths.
 
+use std::sync::Arc;
+
 use atoll_core::content::Content;
 use atoll_core::counter::Discount;
+use atoll_core::provenance::Lineage;
+use atoll_core::slot::Version;
 use atoll_core::{DataType, Dot, Path, Slot};
 
 /// A page takes no further key beyond this, so that pages of small keys fit into a small node.
@@ -13,11 +17,13 @@ const ALLOCATION_BYTES: usize = 64;
 const LINEAGE_BYTES: usize = 160;
 /// Text is rendered, and then put into the response, whose buffer is copied when it grows.
 const TEXT_COPIES: usize = 3;
-/// Replaces [`rendering_bytes`] for a flat Document, which needs neither inner tree nodes nor a copy of its slots.
-const FLAT_RENDERING_BYTES: usize = 448;
+/// Replaces [`rendering_bytes`] for each version of a Document that has no hidden ones, and is thus rendered without a copy.
+const FIELD_RENDERING_BYTES: usize = 352;
+/// The first tree node for the fields of a nested object.
+const OBJECT_RENDERING_BYTES: usize = 704;
 
 /// The memory for the keys that were loaded so far.
-#[derive(Clone, Copy, Default)]
+#[derive(Default)]
 pub(crate) struct Footprint {
     /// The slots and their text in the response.
     held_bytes: usize,
@@ -27,43 +33,57 @@ pub(crate) struct Footprint {
 }
 
 /// A deleted key keeps its slots until they are garbage-collected, but is never rendered.
-#[derive(Clone, Copy, Default)]
+#[derive(Default)]
 struct CurrentKey {
     slots: usize,
+    versions: usize,
+    /// For rendering a Document: its nested objects, and the rounding of its names.
+    tree_bytes: usize,
     /// Text that counts once the key is known to be rendered.
     pending_text_bytes: usize,
     /// The root of a Document hides its fields.
     has_deleted_root: bool,
     has_live_slot: bool,
-    /// See [`flat_birth`].
-    flat_birth: Option<Dot>,
+    may_hide_versions: bool,
+    /// The objects on the way to the last slot, each with one of its births.
+    objects: Vec<(Path, Dot)>,
+    last_lineage: Option<Arc<Lineage>>,
 }
 
 impl Footprint {
-    pub(crate) fn start_key(&mut self) {
-        self.key = CurrentKey::default();
+    /// The same memory, ready for another key.
+    pub(crate) fn for_next_key(&self) -> Footprint {
+        Footprint {
+            held_bytes: self.held_bytes,
+            rendering_bytes_max: self.rendering_bytes_max,
+            key: CurrentKey::default(),
+        }
     }
 
-    pub(crate) fn add(&mut self, data_type: DataType, path: &Path, slot: &Slot, record: &[u8]) {
+    /// Counts the next slot, after making it share what it has in common with the previous one.
+    pub(crate) fn add(&mut self, data_type: DataType, path: &Path, slot: &mut Slot, record: &[u8]) {
         let (name, key) = (path.as_bytes(), &mut self.key);
-        key.flat_birth = flat_birth(key, path, slot);
+        let shared_bytes: usize = key.share_lineages(slot);
+        if data_type == DataType::Document {
+            key.add_field(path, slot);
+        }
         key.slots += 1;
         key.pending_text_bytes += text_bytes(name) + value_text_bytes(data_type, slot);
         key.has_deleted_root |=
             data_type == DataType::Document && path.is_root() && slot.is_deleted();
         key.has_live_slot = key.has_live_slot || slot.has_live_sibling() || slot.counter.is_live();
-        self.held_bytes += slot_bytes(slot) + name.len() + record.len();
+        self.held_bytes += slot_bytes(slot) - shared_bytes + name.len() + record.len();
         let temporary_bytes: usize = if key.has_live_slot && !key.has_deleted_root {
             self.held_bytes += std::mem::take(&mut key.pending_text_bytes);
-            if data_type == DataType::Document && key.flat_birth.is_some() {
-                FLAT_RENDERING_BYTES
+            if data_type == DataType::Document && !key.may_hide_versions {
+                key.tree_bytes + key.versions * FIELD_RENDERING_BYTES
             } else {
-                rendering_bytes(data_type)
+                key.tree_bytes + key.slots * rendering_bytes(data_type)
             }
         } else {
-            size_of::<(Path, Slot)>()
+            key.slots * size_of::<(Path, Slot)>()
         };
-        self.rendering_bytes_max = self.rendering_bytes_max.max(key.slots * temporary_bytes);
+        self.rendering_bytes_max = self.rendering_bytes_max.max(temporary_bytes);
     }
 
     pub(crate) fn bytes(&self) -> usize {
@@ -71,22 +91,70 @@ impl Footprint {
     }
 }
 
-/// The birth of a Document that is still flat with this next slot: it has no nested fields, siblings or hidden versions.
-fn flat_birth(key: &CurrentKey, path: &Path, slot: &Slot) -> Option<Dot> {
-    let [version] = slot.siblings.as_slice() else {
-        return None;
-    };
-    if slot.has_retracted() {
-        return None;
+impl CurrentKey {
+    /// Most fields of a Document have the same lineage, but each record decodes to its own copy. Returns the bytes saved.
+    fn share_lineages(&mut self, slot: &mut Slot) -> usize {
+        let mut saved_bytes: usize = 0;
+        for version in &mut slot.siblings {
+            let lineage: &mut Option<Arc<Lineage>> = &mut version.provenance.lineage;
+            if lineage.is_some() && *lineage == self.last_lineage {
+                lineage.clone_from(&self.last_lineage);
+                saved_bytes += LINEAGE_BYTES;
+            } else {
+                self.last_lineage.clone_from(lineage);
+            }
+        }
+        saved_bytes
     }
-    if key.slots == 0 && path.is_root() && version.content == Content::Object {
-        return version.provenance.births.iter().next();
+
+    fn add_field(&mut self, path: &Path, slot: &Slot) {
+        let name: &[u8] = path.as_bytes();
+        self.versions += slot.siblings.len().max(1);
+        self.tree_bytes += name.len() / 2;
+        while self
+            .objects
+            .pop_if(|(object, _)| !name.starts_with(object.as_bytes()))
+            .is_some()
+        {}
+        self.may_hide_versions = self.may_hide_versions || !self.shows_all_versions(path, slot);
+        if let Some(mark) = slot
+            .siblings
+            .iter()
+            .find(|version| version.content == Content::Object)
+        {
+            if !path.is_root() {
+                self.tree_bytes += OBJECT_RENDERING_BYTES;
+            }
+            if let Some(birth) = mark.provenance.births.iter().next() {
+                self.objects.push((path.clone(), birth));
+            }
+        }
     }
-    let birth: Dot = key.flat_birth?;
-    let belongs: bool = version.provenance.lineage.as_ref()?.known.covers(birth);
-    // Each segment of a path ends with these bytes.
-    let name: &[u8] = path.as_bytes().strip_suffix(&[0_u8, 1])?;
-    (belongs && !name.contains(&0)).then_some(birth)
+
+    /// Whether all versions certainly belong to the object directly above, and none of them hides another.
+    fn shows_all_versions(&self, path: &Path, slot: &Slot) -> bool {
+        let rank = |version: &Version| {
+            (
+                version.provenance.precedence().creation,
+                version.provenance.deletes,
+            )
+        };
+        let mut others = slot.siblings.iter().skip(1);
+        if slot.has_retracted() || others.any(|other| rank(other) != rank(&slot.siblings[0])) {
+            return false;
+        }
+        let Some((object, birth)) = self.objects.last() else {
+            return path.is_root();
+        };
+        let below: &[u8] = &path.as_bytes()[object.as_bytes().len()..];
+        // Each segment of a path ends with these bytes.
+        let name: Option<&[u8]> = below.strip_suffix(&[0_u8, 1]);
+        name.is_some_and(|name| !name.contains(&0))
+            && slot.siblings.iter().all(|version| {
+                let lineage: Option<&Lineage> = version.provenance.lineage.as_deref();
+                lineage.is_some_and(|lineage| lineage.known.covers(*birth))
+            })
+    }
 }
 
 /// The memory of decoded slots, without their [paths and values](crate::query::size_of).

@@ -38,6 +38,7 @@ pub mod placement;
 pub mod query;
 pub mod raft_log;
 pub mod records;
+pub mod recount;
 pub mod region;
 pub mod resolved;
 pub mod restore;

@@ -6,16 +6,16 @@ use std::ops::Bound;
 
 use atoll_core::selector::IndexRanges;
 use atoll_core::view::Lens;
-use atoll_core::{Key, expiry};
+use atoll_core::{DataType, Key, expiry};
 
 use self::readable::ReadableRows;
 use crate::engine::{Direction, Family, Read, flow};
 use crate::error::StoreError;
-use crate::footprint;
 use crate::query::{self, Slots};
 use crate::records::index::{self, Index};
 use crate::scan::Scan;
 use crate::transaction::Transaction;
+use crate::{footprint, recount};
 
 /// Rows that are fetched at once when the first ones have not filled the page.
 const MORE_ROWS: usize = 256;
@@ -48,6 +48,23 @@ pub struct Matches {
     pub keys: Vec<(Key, Slots)>,
     /// Where the next page starts.
     pub next: Option<Vec<u8>>,
+}
+
+/// A filter can skip the key that was too large, and a later one can be larger.
+fn count_rows(read: &dyn Read, index: &Index, rows: &[Vec<u8>]) {
+    let mut earlier_bytes: usize = 0;
+    for row in rows {
+        if let Ok((_, key)) = index::decode_row(index, row) {
+            let kept_bytes: usize = earlier_bytes.min(footprint::PAGE_BYTES_MAX);
+            earlier_bytes += recount::key(
+                read,
+                DataType::Document,
+                &index.collection,
+                &key,
+                kept_bytes,
+            );
+        }
+    }
 }
 
 impl Lookup {
@@ -86,16 +103,17 @@ impl Lookup {
         loop {
             let mut rows = self.rows(read, lens, index, next.as_deref(), count + 1)?;
             next = if rows.len() > count { rows.pop() } else { None };
-            for row in rows {
+            for (position, row) in rows.iter().enumerate() {
                 if is_full(keys.len(), bytes, kept_bytes) {
                     return Ok(Matches {
                         keys,
-                        next: Some(row),
+                        next: Some(row.clone()),
                     });
                 }
-                let (value, key) = index::decode_row(index, &row)?;
+                let (value, key) = index::decode_row(index, row)?;
                 let mut slots = match self.bytes_max {
-                    Some(_) => query::slots(read, &index.collection, &key)?,
+                    Some(_) => query::slots(read, &index.collection, &key)
+                        .inspect_err(|_| count_rows(read, index, &rows[position + 1..]))?,
                     None => index
                         .field
                         .slots(&Transaction::new(read, 0), &index.slot(&key))?,

@@ -20,6 +20,7 @@ pub use crate::records::arrival::read as arrival_of;
 use crate::records::ledger_row::{self, KeptRow};
 use crate::records::retained::Retained;
 use crate::records::{idempotency, ledger_values, slot, slot_key};
+use crate::recount;
 use crate::revisions::Span;
 use crate::scan::Scan;
 use crate::transaction::{KEYS_A_CALL, Retention, Transaction};
@@ -126,14 +127,14 @@ pub(crate) fn visible_slots(
     let (mut slots, mut memory) = (Slots::new(), Footprint::default());
     let mut load = |place: &[u8], value: &[u8]| -> Result<(), StoreError> {
         let path = slot_key::decode_path(&place[prefix.len()..])?;
-        let slot = slot::decode(Bytes::copy_from_slice(value))?;
-        memory.add(data_type, &path, &slot, value);
+        let mut slot = slot::decode(Bytes::copy_from_slice(value))?;
+        memory.add(data_type, &path, &mut slot, value);
         read.reserve_memory(memory.bytes())?;
         slots.push((path, slot));
         Ok(())
     };
     let (mut bytes, mut loaded) = (0_usize, Ok::<(), StoreError>(()));
-    read.scan_prefix(
+    let scanned = read.scan_prefix(
         Family::State,
         &prefix,
         Direction::Forward,
@@ -144,7 +145,12 @@ pub(crate) fn visible_slots(
             }
             flow(bytes <= bytes_max && loaded.is_ok())
         },
-    )?;
+    );
+    if scanned.is_err() || loaded.is_err() {
+        slots = Slots::new();
+        recount::key(read, data_type, collection, key, 0);
+    }
+    scanned?;
     loaded?;
     Ok((bytes <= bytes_max).then_some(slots))
 }
@@ -224,6 +230,20 @@ pub struct PageBounds {
     pub names_only: bool,
 }
 
+impl PageBounds {
+    /// Whether a scan that has reached `key` is past the last key in these bounds.
+    pub(crate) fn ends_before(&self, key: &Key) -> bool {
+        let (bytes, prefix, end) = (key.as_bytes(), &self.prefix, &self.end);
+        let past_end = !end.is_empty()
+            && if self.reverse {
+                bytes <= end
+            } else {
+                bytes >= end
+            };
+        past_end || (!bytes.starts_with(prefix) && bytes > prefix)
+    }
+}
+
 /// Keys with their slots, and where the next page starts.
 pub type Page = (Vec<(Key, Slots)>, Option<Key>);
 
@@ -289,8 +309,8 @@ pub(crate) fn scan_page(
         uncertain: Vec::new(),
     };
     loop {
-        let mut failed = None;
-        read.scan(
+        let mut failed: Option<StoreError> = None;
+        let scanned = read.scan(
             Family::State,
             Bound::Included(&from),
             Bound::Excluded(&to),
@@ -305,8 +325,10 @@ pub(crate) fn scan_page(
                     ControlFlow::Break(())
                 }
             },
-        )?;
-        if let Some(error) = failed {
+        );
+        if let Some(error) = scanned.err().map(StoreError::from).or(failed) {
+            drop(paging);
+            recount::page(read, lens, bounds, &from, &to, direction);
             return Err(error);
         }
         let Some(key) = paging.skipped.take() else {
@@ -352,7 +374,7 @@ struct Paging<'a> {
 
 impl Paging<'_> {
     fn slot(&mut self, key: Key, path: Path, value: &[u8]) -> Result<ControlFlow<()>, StoreError> {
-        let slot = slot::decode(Bytes::copy_from_slice(value))?;
+        let mut slot = slot::decode(Bytes::copy_from_slice(value))?;
         if let Some((current, slots)) = &mut self.current
             && *current == key
         {
@@ -362,7 +384,7 @@ impl Paging<'_> {
                 || path.is_root()
             {
                 self.memory
-                    .add(self.lens.spec.data_type, &path, &slot, value);
+                    .add(self.lens.spec.data_type, &path, &mut slot, value);
                 self.read.reserve_memory(self.memory.bytes())?;
                 slots.push((path, slot));
             } else if !types::is_present(self.lens, slots) {
@@ -374,21 +396,11 @@ impl Paging<'_> {
             return Ok(flow(self.skipped.is_none()));
         }
         self.finish_key();
-        let bytes = key.as_bytes();
-        let PageBounds {
-            prefix,
-            end,
-            limit,
-            bytes_max,
-            reverse,
-            ..
-        } = self.bounds;
-        let past_end = !end.is_empty() && if *reverse { bytes <= end } else { bytes >= end };
-        if past_end || (!bytes.starts_with(prefix) && bytes > prefix) {
+        if self.bounds.ends_before(&key) {
             return Ok(ControlFlow::Break(()));
         }
-        let full = self.done.len() >= *limit
-            || self.bytes > *bytes_max
+        let full = self.done.len() >= self.bounds.limit
+            || self.bytes > self.bounds.bytes_max
             || self.memory_of_done.bytes() > footprint::PAGE_BYTES_MAX
             || self.scan.is_exhausted();
         if full {
@@ -397,12 +409,11 @@ impl Paging<'_> {
         }
         self.key_began_at = self.bytes;
         self.bytes += value.len();
-        self.memory = self.memory_of_done;
-        self.memory.start_key();
+        self.memory = self.memory_of_done.for_next_key();
         // `bytes_max` bounds the few slots that a listing of names keeps of a plain key.
         if !self.bounds.names_only {
             self.memory
-                .add(self.lens.spec.data_type, &path, &slot, value);
+                .add(self.lens.spec.data_type, &path, &mut slot, value);
             self.read.reserve_memory(self.memory.bytes())?;
         }
         self.current = Some((key, vec![(path, slot)]));
@@ -429,7 +440,7 @@ impl Paging<'_> {
                 let position = self.done.len();
                 self.uncertain.extend(outlived.map(|part| (position, part)));
                 self.done.push((key, slots));
-                self.memory_of_done = self.memory;
+                self.memory_of_done = self.memory.for_next_key();
             }
         }
     }

@@ -88,6 +88,10 @@ impl Read for Visible<'_> {
         self.read.reserve_memory(bytes)
     }
 
+    fn count_rejected(&self, count: &mut dyn FnMut(&dyn Read)) {
+        self.read.count_rejected(count);
+    }
+
     fn keep_memory(&self, bytes: usize) -> Result<(), EngineError> {
         self.read.keep_memory(bytes)
     }

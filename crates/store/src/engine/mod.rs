@@ -72,6 +72,10 @@ pub trait Read: Send + Sync {
         Ok(())
     }
 
+    /// If this read was rejected as too large for the node, runs `count` with a reader that records reservations without making them.
+    /// `count` must keep nothing that it reads.
+    fn count_rejected(&self, _count: &mut dyn FnMut(&dyn Read)) {}
+
     /// Shows the pairs between `from` and `to` to `visit`, in key order or against it, until it breaks.
     ///
     /// `from` is always the lower end, also backward. One scan sees one instant. The slices live only

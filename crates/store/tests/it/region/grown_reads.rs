@@ -1,6 +1,8 @@
 //! Readers of a whole key reserve its decoded and rendered size.
 
 use std::ops::Bound;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
 
@@ -10,7 +12,7 @@ use atoll_core::{Level, Slot, UpdateDelete};
 use atoll_store::engine::{Direction, EngineError, Family, Read, Visit};
 use atoll_store::query::{PageBounds, Slots};
 use atoll_store::scan::Scan;
-use atoll_store::{StoreError, kinds};
+use atoll_store::{StoreError, kinds, query};
 
 use super::commands::{intent, key, name, ops, patch, put};
 use super::large::regions_with;
@@ -37,15 +39,67 @@ fn deleted_fields_count_as_decoded() {
 fn a_deleted_key_needs_no_memory_for_rendering() {
     let fields = Vec::from_iter((0..500_u32).map(|n| format!(r#""f{n}": 1"#))).join(",");
     let [present, deleted] = bytes_per_field([put(&format!("{{{fields}}}")), Action::Delete]);
-    assert!(deleted + 200 <= present, "{deleted} and {present}");
+    assert!(deleted + 100 <= present, "{deleted} and {present}");
 }
 
 #[test]
-fn a_flat_document_needs_less_than_one_with_nested_fields() {
+fn a_document_of_270_000_fields_fits_into_a_standard_node() {
     let fields = Vec::from_iter((0..500_u32).map(|n| format!(r#""f{n}": 1"#))).join(",");
     let wide = put(&format!("{{{fields}}}"));
     let [flat, nested] = bytes_per_field([wide, patch(r#"{"z": {"a": 1}}"#)]);
-    assert!(flat + 300 <= nested, "{flat} and {nested}");
+    assert!(
+        270_000 * flat.max(nested) < 300 << 20,
+        "{flat} and {nested}"
+    );
+}
+
+#[test]
+fn each_nested_object_counts_its_tree_node() {
+    let document = |value: &str| {
+        let fields = Vec::from_iter((0..500_u32).map(|n| format!(r#""f{n}": {value}"#))).join(",");
+        put(&format!("{{{fields}}}"))
+    };
+    let [flat, nested] = bytes_per_field([document("1"), document(r#"{"a": 1}"#)]);
+    assert!(2 * flat + 400 <= nested, "{flat} and {nested}");
+}
+
+#[test]
+fn loaded_fields_share_their_lineage() {
+    let mut regions = regions_with(1, Level::NEWEST, UpdateDelete::UpdateWins);
+    regions.write(0, 1, &[intent("d", "k", put(r#"{"a": 1, "b": 2}"#))]);
+    let slots = query::slots(&**regions.seats[0].engine(), &name("d"), &key("k")).unwrap();
+    let lineage = |n: usize| slots[n].1.siblings[0].provenance.lineage.clone().unwrap();
+    assert!(Arc::ptr_eq(&lineage(1), &lineage(2)));
+}
+
+#[test]
+fn a_rejected_read_counts_all_that_it_needs() {
+    let mut regions = regions_with(1, Level::NEWEST, UpdateDelete::UpdateWins);
+    for (id, count) in [("a", 100_u32), ("k", 500)] {
+        let fields = Vec::from_iter((0..count).map(|n| format!(r#""f{n}": 1"#))).join(",");
+        regions.write(0, 1, &[intent("d", id, put(&format!("{{{fields}}}")))]);
+    }
+    let (seat, collection) = (&regions.seats[0], name("d"));
+    let lens = seat.region().catalog().lens(&collection).unwrap();
+    for (is_page, reverse) in [(false, false), (true, false), (true, true)] {
+        let bounds = PageBounds {
+            reverse,
+            ..bounds(false)
+        };
+        let attempt = |limit_bytes: usize| {
+            let read = Limited::new(&**seat.engine(), limit_bytes);
+            let fits: bool = if is_page {
+                is_served(kinds::page(&read, &lens, &bounds))
+            } else {
+                is_served(query::slots(&read, &collection, &key("k")))
+            };
+            (fits, read.most_bytes.into_inner())
+        };
+        let (fits, needed_bytes) = attempt(10_000);
+        assert!(!fits);
+        assert!(attempt(needed_bytes).0);
+        assert!(!attempt(needed_bytes / 4 * 3).0);
+    }
 }
 
 #[test]
@@ -71,7 +125,7 @@ fn a_page_counts_only_the_keys_that_match() {
     regions.write(0, 1, &intents);
     let (seat, collection) = (&regions.seats[0], name("d"));
     let lens = seat.region().catalog().lens(&collection).unwrap();
-    let read = Limited(&**seat.engine(), 20 * DECODED_BYTES);
+    let read = Limited::new(&**seat.engine(), 20 * DECODED_BYTES);
     for is_match in [false, true] {
         let predicate = |_: &Slots| is_match;
         let page = Scan::new(&predicate, usize::MAX).page(&read, &lens, &bounds(false));
@@ -87,7 +141,7 @@ fn bytes_per_field(writes: [Action; 2]) -> [usize; 2] {
         let (seat, collection) = (&regions.seats[0], name("d"));
         let lens = seat.region().catalog().lens(&collection).unwrap();
         let fits = |field_bytes: &usize| {
-            let read = Limited(&**seat.engine(), 500 * field_bytes);
+            let read = Limited::new(&**seat.engine(), 500 * field_bytes);
             is_served(kinds::page(&read, &lens, &bounds(false)))
         };
         (0..5000_usize).step_by(100).find(fits).unwrap()
@@ -104,7 +158,7 @@ fn check_needs(collection: &str, writes: &[Action], bytes: usize) {
     let (seat, collection) = (&regions.seats[0], name(collection));
     let lens = seat.region().catalog().lens(&collection).unwrap();
     for (limit, fits) in [(bytes, false), (10 * bytes, true)] {
-        let read = Limited(&**seat.engine(), limit);
+        let read = Limited::new(&**seat.engine(), limit);
         let slots = kinds::of(lens.spec.data_type).slots(&read, &lens, &key("k"), usize::MAX);
         assert_eq!(is_served(slots), fits);
         assert_eq!(is_served(kinds::page(&read, &lens, &bounds(false))), fits);
@@ -129,19 +183,41 @@ fn is_served<T>(result: Result<T, StoreError>) -> bool {
     }
 }
 
-/// Grants at most this many bytes.
-struct Limited<'a>(&'a dyn Read, usize);
+/// Grants at most `limit_bytes`, and records the largest reservation that was requested.
+struct Limited<'a> {
+    read: &'a dyn Read,
+    limit_bytes: usize,
+    most_bytes: AtomicUsize,
+}
+
+impl<'a> Limited<'a> {
+    fn new(read: &'a dyn Read, limit_bytes: usize) -> Self {
+        Limited {
+            read,
+            limit_bytes,
+            most_bytes: AtomicUsize::new(0),
+        }
+    }
+}
 
 impl Read for Limited<'_> {
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
-        self.0.get(family, key)
+        self.read.get(family, key)
     }
 
     fn reserve_memory(&self, bytes: usize) -> Result<(), EngineError> {
-        if bytes > self.1 {
+        self.most_bytes.fetch_max(bytes, Ordering::Relaxed);
+        if bytes > self.limit_bytes {
             return Err(EngineError::OverBudget);
         }
         Ok(())
+    }
+
+    fn count_rejected(&self, count: &mut dyn FnMut(&dyn Read)) {
+        let counting = Limited::new(self.read, usize::MAX);
+        count(&counting);
+        self.most_bytes
+            .fetch_max(counting.most_bytes.into_inner(), Ordering::Relaxed);
     }
 
     fn scan(
@@ -152,6 +228,6 @@ impl Read for Limited<'_> {
         direction: Direction,
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
-        self.0.scan(family, from, to, direction, visit)
+        self.read.scan(family, from, to, direction, visit)
     }
 }
