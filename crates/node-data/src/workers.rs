@@ -75,7 +75,7 @@ impl Data {
                 .acquire_owned()
                 .await
                 .ok()?;
-            let reservation = host.memory.reserve(Pool::Scripts, bytes).await;
+            let reservation = host.memory.reserve_beside_apply(Pool::Scripts, bytes).await;
             Some(Worker {
                 processes: Arc::clone(&workers.processes),
                 budget: host.memory.clone(),

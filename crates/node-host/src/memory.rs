@@ -7,16 +7,18 @@
 //! - A reservation that exceeds its pool excludes all other large ones, so a committed or replicated entry of any size makes progress.
 //! - A request that cannot wait borrows from a shared overflow when its pool is full, so one slow client excludes nobody.
 //! - Memory that a peer or a long job holds is [charged](MemoryBudget::charge). Nothing waits for it, but fewer large requests are admitted.
+//! - Once the budget is exhausted, small reservations get only their part of each pool, and each [`Backlog`] shrinks to a minimum.
 //! - The budget decides when work runs, and whether a request is accepted. Apply sees only the allowance that a request has in the log.
 
 mod allowance;
+mod backlog;
 mod plan;
 mod reclaiming;
 #[cfg(test)]
 mod tests;
 
 use std::fmt;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -25,6 +27,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 
 pub use self::allowance::Committed;
+pub use self::backlog::Backlog;
 pub use self::plan::{Plan, Pool, STANDARD_BYTES};
 pub use self::reclaiming::Reclaimable;
 
@@ -52,7 +55,7 @@ struct Shared {
     granted_bytes: AtomicUsize,
     /// See [`Committed`].
     committed_bytes: AtomicUsize,
-    is_reclaiming: AtomicBool,
+    backlog_bytes: [AtomicUsize; Backlog::ALL.len()],
     connections: Mutex<CancellationToken>,
 }
 
@@ -80,6 +83,7 @@ pub struct Reservation {
     permit: Option<OwnedSemaphorePermit>,
     /// Whether it counts towards `granted_bytes`.
     is_granted: bool,
+    backlog: Option<Backlog>,
 }
 
 /// The state of one pool, for metrics.
@@ -131,7 +135,7 @@ impl MemoryBudget {
             overflow,
             granted_bytes: AtomicUsize::new(0),
             committed_bytes: AtomicUsize::new(0),
-            is_reclaiming: AtomicBool::new(false),
+            backlog_bytes: Default::default(),
             connections: Mutex::default(),
         }))
     }
@@ -177,6 +181,7 @@ impl MemoryBudget {
             bytes: 0,
             permit: None,
             is_granted: false,
+            backlog: None,
         }
     }
 
@@ -246,18 +251,17 @@ impl MemoryBudget {
 
     /// Whether a large request would, together with all other work, leave too little for apply.
     fn is_overdrawn(&self, bytes: usize, unrecorded_bytes: usize) -> bool {
-        bytes > SMALL_BYTES && {
-            let pools = [
-                Pool::Clients,
-                Pool::Requests,
-                Pool::Scripts,
-                Pool::Reads,
-                Pool::Replication,
-                Pool::Apply,
-            ];
-            let reserved: usize = pools.map(|pool| self.reserved_bytes(pool)).iter().sum();
-            reserved + unrecorded_bytes > self.0.plan.request_bytes_max()
-        }
+        bytes > SMALL_BYTES && self.is_exhausted(unrecorded_bytes)
+    }
+
+    /// Whether all work together, with `more_bytes`, exceeds what large requests may use.
+    pub fn is_exhausted(&self, more_bytes: usize) -> bool {
+        self.used_bytes().saturating_add(more_bytes) > self.0.plan.request_bytes_max()
+    }
+
+    fn used_bytes(&self) -> usize {
+        let pools = Pool::ALL.into_iter().filter(|pool| *pool != Pool::Caches);
+        pools.map(|pool| self.reserved_bytes(pool)).sum()
     }
 
     /// Counts a rejected request.
@@ -291,6 +295,11 @@ impl Reservation {
         })
     }
 
+    /// Changes the size of a [charge](MemoryBudget::charge).
+    pub fn recharge(&mut self, bytes: usize) {
+        self.record(bytes);
+    }
+
     /// Changes the size without waiting. Returns `false`, and changes nothing, if the memory is in use. Shrinking always succeeds.
     pub fn try_resize(&mut self, bytes: usize) -> bool {
         self.resize(bytes, false)
@@ -301,10 +310,17 @@ impl Reservation {
             return true;
         }
         let (state, permit) = (self.budget.state(self.pool), &mut self.permit);
+        // Admission does not check small reservations, so together they could otherwise fill the pool and the overflow.
+        let may_spread = || -> bool {
+            bytes < self.bytes
+                || bytes > SMALL_BYTES
+                || !self.budget.is_exhausted(bytes - self.bytes)
+        };
         let is_resized = state.lane_for(bytes).try_hold(permit, bytes)
-            || state.large.try_hold(permit, bytes)
-            || ((may_borrow || bytes < self.bytes)
-                && self.budget.0.overflow.try_hold(permit, bytes));
+            || (may_spread()
+                && (state.large.try_hold(permit, bytes)
+                    || ((may_borrow || bytes < self.bytes)
+                        && self.budget.0.overflow.try_hold(permit, bytes))));
         if is_resized {
             self.record(bytes);
         }
@@ -346,6 +362,9 @@ impl Reservation {
             let reserved = &self.budget.state(self.pool).reserved_bytes;
             let change: usize = bytes.wrapping_sub(before);
             reserved.fetch_add(change, Ordering::Relaxed);
+            if let Some(backlog) = self.backlog {
+                self.budget.0.backlog_bytes[backlog as usize].fetch_add(change, Ordering::Relaxed);
+            }
             if self.is_granted {
                 let granted = &self.budget.0.granted_bytes;
                 granted.fetch_add(change, Ordering::Relaxed);

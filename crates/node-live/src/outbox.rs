@@ -6,10 +6,14 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use bytes::Bytes;
 use tokio::sync::mpsc;
 
+use atoll_node_data::memory::MemoryBudget;
+
 use super::close::Close;
 
 /// Beyond this nothing more is queued. The last message may be as large as a text.
 const WAITING_BYTES_MAX: usize = 4 << 20;
+/// The same while the memory budget is exhausted.
+const WAITING_BYTES_MIN: usize = 64 << 10;
 
 /// What a room tells a member.
 pub(super) enum Told {
@@ -49,8 +53,10 @@ impl Told {
 }
 
 impl Outbox {
-    pub(super) fn is_full(&self) -> bool {
-        self.waiting.load(Ordering::Relaxed) > WAITING_BYTES_MAX
+    pub(super) fn is_full(&self, budget: &MemoryBudget) -> bool {
+        let bytes: usize = self.waiting.load(Ordering::Relaxed);
+        bytes > WAITING_BYTES_MAX
+            || (bytes > WAITING_BYTES_MIN && budget.is_exhausted(WAITING_BYTES_MIN))
     }
 
     pub(super) fn tell(&self, told: Told) {
@@ -91,5 +97,23 @@ impl Waiting {
 
     pub(super) fn is_empty(&self) -> bool {
         self.receiver.is_empty()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use atoll_node_data::memory::{Plan, Pool};
+
+    use super::*;
+
+    #[test]
+    fn only_a_client_that_is_behind_gives_way_to_a_large_write() {
+        let budget = MemoryBudget::new(Plan::new(None, Some(512 << 20)));
+        let (slow, fast) = (Waiting::new().outbox(), Waiting::new().outbox());
+        slow.tell(Told::Update(vec![0_u8; 1 << 20].into()));
+        fast.tell(Told::Update("a".into()));
+        assert!(!slow.is_full(&budget));
+        let _write = budget.charge(Pool::Apply, 336 << 20);
+        assert!(slow.is_full(&budget) && !fast.is_full(&budget));
     }
 }

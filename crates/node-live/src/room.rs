@@ -19,7 +19,7 @@ use super::close::{Close, Code};
 use super::cursors::{self, Cursors, State};
 use super::outbox::{Outbox, Told};
 use super::rooms::{Rooms, Seat};
-use atoll_node_data::memory::Reservation;
+use atoll_node_data::memory::{Pool, Reservation};
 use atoll_node_data::yjs::shape::Typed;
 use atoll_node_data::yjs::updates::{self, Checked, SMALL_BYTES};
 use atoll_node_data::yjs::{check_room, check_size, folding};
@@ -343,7 +343,7 @@ impl Room {
             Notice::Update(update) if update.is_empty() => {}
             Notice::Update(update) => {
                 // An outbox counts the update, but not the rest of its entry.
-                let update: Bytes = update.detached();
+                let update: Bytes = self.charged(update.detached());
                 self.bytes += update.len() as u64;
                 let author = self
                     .last_written
@@ -382,6 +382,7 @@ impl Room {
                 .announce(self.channel.clone(), cursors::write(&[own]));
         }
         let states = cursors::write(&Vec::from_iter(news.into_iter().map(|(state, _)| state)));
+        let states: Bytes = self.charged(states);
         self.tell_all(None, || Told::Cursors(states.clone()));
     }
 
@@ -389,10 +390,16 @@ impl Room {
         if let Some(outbox) = self
             .members
             .get(&member)
-            .filter(|outbox| states != cursors::NONE && !outbox.is_full())
+            .filter(|outbox| states != cursors::NONE && !outbox.is_full(self.text.data.memory()))
         {
-            outbox.tell(Told::Cursors(states));
+            outbox.tell(Told::Cursors(self.charged(states)));
         }
+    }
+
+    /// Counts a message once, until the last member has taken it.
+    fn charged(&self, message: Bytes) -> Bytes {
+        let memory: Reservation = self.text.data.memory().charge(Pool::Clients, message.len());
+        memory.attach(message)
     }
 
     fn tell_all(&mut self, but: Option<MemberId>, told: impl Fn() -> Told) {
@@ -402,7 +409,7 @@ impl Room {
             .iter()
             .filter(|(member, _)| Some(**member) != but)
         {
-            if outbox.is_full() {
+            if outbox.is_full(self.text.data.memory()) {
                 behind.push(*member);
             } else {
                 outbox.tell(told());
@@ -411,7 +418,7 @@ impl Room {
         for member in behind {
             self.remove(
                 member,
-                &Code::Busy.because("more than 4 MiB is queued for this client; reconnect"),
+                &Code::Busy.because("too much data is queued for this client; reconnect"),
             );
         }
     }

@@ -8,6 +8,7 @@ pub(crate) mod wire;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::sync::{Notify, Semaphore};
@@ -16,7 +17,7 @@ use tokio::time::Instant;
 use atoll_core::VersionVector;
 use atoll_core::types::mixed::glob;
 use atoll_node_data::Data;
-use atoll_node_host::memory::Pool;
+use atoll_node_host::memory::{Backlog::Unread, Pool};
 
 use self::backlog::Backlog;
 use self::census::Census;
@@ -30,6 +31,11 @@ const LOCAL: u64 = 0;
 const SHARED_BYTES_MIN: usize = 8 << 10;
 /// The limit on those copies if the clients' pool is smaller.
 const BACKLOG_BYTES: usize = 32 << 20;
+/// Slow subscribers are disconnected this far below the limit of unread messages, which leaves room for the others.
+const HEADROOM_BYTES: usize = 1 << 20;
+/// Each round halves the largest backlog, and then pauses for the connections to free their buffers.
+const SHED_ROUNDS: usize = 12;
+const SHED_PAUSE: Duration = Duration::from_millis(5);
 
 /// The databases in which a client has permission for a channel. A message reaches the subscribers that share one with the publisher.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -154,6 +160,7 @@ impl Channels {
             true => self.large_turn.acquire().await.ok(),
             false => None,
         };
+        self.make_room(data).await;
         data.wait_for_ephemeral_capacity().await;
         data.announce_all(wire::encode(&message, &after));
         self.submit(
@@ -165,6 +172,25 @@ impl Channels {
                 after,
             },
         );
+    }
+
+    /// If the node is short of memory, lets subscribers catch up, and disconnects the slowest.
+    pub(crate) async fn make_room(&self, data: &Data) {
+        if !data.memory().is_exhausted(HEADROOM_BYTES) {
+            return;
+        }
+        tokio::task::yield_now().await;
+        for _ in 0..SHED_ROUNDS {
+            if !data.memory().is_over_limit(Unread, HEADROOM_BYTES) {
+                return;
+            }
+            let dropped: u64 = disconnect_slowest(&locked(&self.listeners), Inbox::lag_bytes);
+            if dropped == 0 {
+                return;
+            }
+            data.metrics().ephemeral("dropped", dropped);
+            Box::pin(tokio::time::sleep(SHED_PAUSE)).await;
+        }
     }
 
     /// Delivers a message now or later, in the order of its sending node.
@@ -188,10 +214,8 @@ impl Channels {
         let dropped = holding.release(&data.applied(), Instant::now(), |one| {
             self.deliver(data, &one.message, one.skips_global);
         });
-        data.metrics().ephemeral("dropped", dropped);
-        if data.memory().is_reclaiming() {
-            data.metrics().ephemeral("dropped", holding.clear());
-        }
+        data.metrics()
+            .ephemeral("dropped", dropped + holding.shed(data.memory()));
         !holding.is_empty()
     }
 
@@ -199,11 +223,11 @@ impl Channels {
         let (all, mut dropped) = (locked(&self.listeners), 0);
         let (mut message, mut has_room) = (message.clone(), true);
         if message.is_shared() {
-            let memory = data.memory().charge(Pool::Clients, message.payload.len());
+            let memory = data.memory().charge_backlog(Unread, message.payload.len());
             message.payload = self.shared.track(memory.attach(message.payload));
             let limit = data.memory().capacity(Pool::Clients).max(BACKLOG_BYTES);
             if self.shared.bytes() > limit {
-                dropped += disconnect_slowest(&all);
+                dropped += disconnect_slowest(&all, |inbox| inbox.shared.bytes());
             }
             // Their sockets release the memory a little later.
             has_room = self.shared.bytes() <= limit.saturating_mul(2);
@@ -228,18 +252,18 @@ impl Channels {
 }
 
 /// Returns the number of dropped messages.
-fn disconnect_slowest(all: &BTreeMap<Topic, BTreeMap<usize, Listener>>) -> u64 {
+fn disconnect_slowest(
+    all: &BTreeMap<Topic, BTreeMap<usize, Listener>>,
+    bytes_of: fn(&Inbox) -> usize,
+) -> u64 {
     let inboxes = || {
         all.values()
             .flat_map(BTreeMap::values)
-            .map(|one| &one.inbox)
+            .map(|one| &*one.inbox)
     };
-    let most = inboxes()
-        .map(|inbox| inbox.shared.bytes())
-        .max()
-        .unwrap_or(0);
+    let most = inboxes().map(bytes_of).max().unwrap_or(0);
     inboxes()
-        .filter(|inbox| inbox.shared.bytes() > most / 2)
+        .filter(|inbox| bytes_of(inbox) > most / 2)
         .fold(0, |dropped, inbox| dropped + inbox.close())
 }
 

@@ -15,7 +15,7 @@ use atoll_node_host::tls::{self, NodeTls};
 use atoll_node_host::when_woken::when_woken;
 
 use crate::client::Client;
-use crate::memory::{self, Share};
+use crate::memory::{self, Share, SubscriberOutput};
 use crate::parser::Parser;
 use crate::refusals::{self, Answer, Refused};
 use crate::socket::Socket;
@@ -38,6 +38,7 @@ pub(crate) struct Connection {
     /// The reply to the command that the parser is discarding.
     rejection: Option<String>,
     share: Share,
+    subscriber_output: Option<Box<SubscriberOutput>>,
     /// Of the commands that are being answered.
     group_bytes: usize,
 }
@@ -63,6 +64,7 @@ impl Connection {
             lagging_since: None,
             parser: Parser::default(),
             rejection: None,
+            subscriber_output: None,
             group_bytes: 0,
         };
         if let Err(Refused::Error(last_words)) = connection.converse(ended).await {
@@ -137,8 +139,15 @@ impl Connection {
         let subscribed = self.subscriptions.as_ref().map_or(0, |all| all.bytes);
         let unanswered =
             self.socket.input.len() + self.parser.bytes + self.group_bytes + self.transaction.bytes;
-        self.share
-            .hold(unanswered + subscribed + self.socket.output.private_bytes() + more_bytes)
+        let output: usize = self.socket.output.private_bytes() + more_bytes;
+        if subscribed == 0 {
+            self.subscriber_output = None;
+            return self.share.hold(unanswered + output);
+        }
+        self.share.hold(unanswered + subscribed)?;
+        self.subscriber_output
+            .get_or_insert_with(|| Box::new(SubscriberOutput::new(self.client.data.memory())))
+            .hold(output)
     }
 
     /// Frees the queued transaction, or else the command that is arriving, which then fails in its turn. Returns whether there was one.
@@ -195,6 +204,7 @@ impl Connection {
     pub(crate) fn cut_off(&mut self) -> Refused {
         (self.socket.input, self.socket.output, self.parser) = Default::default();
         self.share.release();
+        self.subscriber_output = None;
         Refused::Close
     }
 

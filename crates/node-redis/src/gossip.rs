@@ -24,9 +24,8 @@ pub(crate) async fn run(redis: &Arc<Redis>) {
             redis.notifications.tick(data);
             requeue::tick(redis);
         }
-        if data.memory().is_reclaiming() {
-            data.metrics().ephemeral("dropped", decoder.clear());
-        }
+        data.metrics().ephemeral("dropped", decoder.shed());
+        channels.make_room(data).await;
         arrivals.mark_unchanged();
         let is_holding = channels.release(data);
         let messages = tokio::select! {
@@ -46,7 +45,10 @@ pub(crate) async fn run(redis: &Arc<Redis>) {
                 requeue::CHANNEL => requeue::receive(redis, &message.payload),
                 _ => {
                     if let Some(delivery) = decoder.decode(message) {
+                        channels.make_room(data).await;
                         channels.submit(data, message.sender, delivery);
+                    } else {
+                        data.metrics().ephemeral("dropped", decoder.shed());
                     }
                 }
             }

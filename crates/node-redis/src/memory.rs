@@ -4,8 +4,10 @@ use bytes::Bytes;
 
 use atoll_core::types::mixed::Batch;
 use atoll_node_host::memory::{
-    MemoryBudget, MemoryError, Pool, Reservation, WRITE_COPIES, write_bytes,
+    Backlog, MemoryBudget, MemoryError, Pool, Reservation, WRITE_COPIES, write_bytes,
 };
+
+use crate::socket::KEPT_BYTES;
 
 /// So much is every connection's own: large ones never keep small ones out.
 pub(crate) const UNCOUNTED_BYTES: usize = 64 << 10;
@@ -22,6 +24,11 @@ impl Share {
         Share(budget.empty(Pool::Clients))
     }
 
+    /// A share for the messages that a subscriber has not read.
+    pub(crate) fn unread(budget: &MemoryBudget) -> Share {
+        Share(budget.charge_backlog(Backlog::Unread, 0))
+    }
+
     /// Fails if the share has grown and the node lacks the memory.
     pub(crate) fn hold(&mut self, bytes: usize) -> Result<(), MemoryError> {
         self.0
@@ -30,6 +37,29 @@ impl Share {
 
     pub(crate) fn release(&mut self) {
         self.0.try_resize(0);
+    }
+}
+
+/// The output buffer of a subscriber.
+pub(crate) struct SubscriberOutput {
+    share: Share,
+    /// What the share leaves uncounted. One publisher can fill that much in all subscribers at once.
+    first: Reservation,
+}
+
+impl SubscriberOutput {
+    pub(crate) fn new(budget: &MemoryBudget) -> SubscriberOutput {
+        SubscriberOutput {
+            share: Share::unread(budget),
+            first: budget.charge_backlog(Backlog::Unread, 0),
+        }
+    }
+
+    /// Fails like [`Share::hold`].
+    pub(crate) fn hold(&mut self, bytes: usize) -> Result<(), MemoryError> {
+        self.first
+            .recharge(bytes.min(UNCOUNTED_BYTES).saturating_sub(KEPT_BYTES));
+        self.share.hold(bytes)
     }
 }
 

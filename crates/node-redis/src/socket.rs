@@ -4,7 +4,8 @@ use std::future::poll_fn;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, ready};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::{Buf as _, BytesMut};
@@ -17,7 +18,7 @@ use crate::output::Output;
 use crate::statistics::{Counter, Traffic};
 
 /// A buffer that has grown beyond this is given back once it is empty.
-const KEPT_BYTES: usize = 8 << 10;
+pub(crate) const KEPT_BYTES: usize = 8 << 10;
 /// Beyond so many bytes of answers, no further command runs.
 const UNSENT_BYTES_MAX: usize = 32 << 20;
 /// A client that takes none of those for so long is cut off.
@@ -37,6 +38,8 @@ pub(crate) struct Socket {
     linger: Duration,
     pub(crate) input: BytesMut,
     pub(crate) output: Output,
+    /// What was left of `output` after the last attempt to send it.
+    pub(crate) unsent_bytes: Arc<AtomicUsize>,
 }
 
 impl Socket {
@@ -47,6 +50,7 @@ impl Socket {
             linger: LINGER,
             input: BytesMut::new(),
             output: Output::default(),
+            unsent_bytes: Arc::default(),
         }
     }
 
@@ -115,10 +119,15 @@ impl Socket {
         while self.output.has_remaining() {
             // For one buffer, `send` is cheaper than `writev`, which passes through the kernel's file layer.
             let stream = Pin::new(&mut self.stream);
-            let sent: usize = ready!(stream.poll_write(context, self.output.chunk()))?;
+            let Poll::Ready(sent) = stream.poll_write(context, self.output.chunk())? else {
+                self.unsent_bytes
+                    .store(self.output.remaining(), Ordering::Relaxed);
+                return Poll::Pending;
+            };
             some_bytes(&self.traffic.output_bytes, Ok(sent))?;
             self.output.advance(sent);
         }
+        self.unsent_bytes.store(0, Ordering::Relaxed);
         shrink(&mut self.output.tail);
         Pin::new(&mut self.stream).poll_flush(context)
     }

@@ -14,6 +14,7 @@ use crate::channels::{Audience, Inbox, Listener, Message, Topic};
 use crate::client::Client;
 use crate::connection::Connection;
 use crate::refusals::{self, Answer, lower};
+use crate::socket::Socket;
 
 const NAME_BYTES_MAX: usize = 1024;
 const PAYLOAD_BYTES_MAX: usize = 8 << 20;
@@ -31,12 +32,15 @@ pub(crate) struct Subscriptions {
 }
 
 impl Subscriptions {
-    fn new(client: &Client) -> Box<Subscriptions> {
+    fn new(client: &Client, socket: &Socket) -> Box<Subscriptions> {
         Box::new(Subscriptions {
             redis: Arc::clone(&client.redis),
             id: client.id,
             topics: BTreeSet::new(),
-            inbox: Arc::new(Inbox::new(client.data.memory())),
+            inbox: Arc::new(Inbox::new(
+                client.data.memory(),
+                Arc::clone(&socket.unsent_bytes),
+            )),
             bytes: 0,
         })
     }
@@ -109,7 +113,7 @@ impl Connection {
         }
         let own = self
             .subscriptions
-            .get_or_insert_with(|| Subscriptions::new(&self.client));
+            .get_or_insert_with(|| Subscriptions::new(&self.client, &self.socket));
         if names.is_empty() {
             names.extend(
                 own.topics

@@ -23,7 +23,7 @@ use atoll_store::detach::Detach as _;
 pub(crate) use self::exchange::exchange;
 use crate::raft_node::RaftNode;
 use atoll_node_host::host::Host;
-use atoll_node_host::memory::{Pool, Reservation};
+use atoll_node_host::memory::{Backlog, Pool, Reservation};
 use atoll_node_host::subscribers::{Subscribers, Subscription};
 
 /// Where the leader takes a follower's messages, and answers with all others.
@@ -33,8 +33,6 @@ const READ_BYTES: usize = 256 << 10;
 /// The smallest buffer holds a message of 8 MiB on top of the backlog at which publishers wait.
 const BUFFER_BYTES_MIN: usize = 12 << 20;
 const BUFFER_BYTES_MAX: usize = 32 << 20;
-/// What the buffer keeps while apply reclaims memory, so that readers without a backlog still get small messages.
-const RECLAIMING_BYTES: usize = 2 << 20;
 const WAIT_MAX: Duration = Duration::from_secs(10);
 /// A reader can stop counting as healthy without any event.
 const RECHECK_EVERY: Duration = Duration::from_millis(50);
@@ -44,6 +42,8 @@ pub struct Ephemeral {
     host: Arc<Host>,
     raft: Arc<RaftNode>,
     sender: OnceLock<u64>,
+    /// The capacity of `recent` while the node has memory to spare.
+    buffer_bytes: usize,
     recent: Mutex<(Recent, Reservation)>,
     news: watch::Sender<()>,
     acknowledged: Notify,
@@ -64,12 +64,14 @@ pub struct Feed {
 impl Ephemeral {
     pub(crate) fn new(host: &Arc<Host>, raft: &Arc<RaftNode>) -> Arc<Self> {
         let pool_bytes = host.memory.capacity(Pool::Replication);
-        let recent = Recent::new(pool_bytes.clamp(BUFFER_BYTES_MIN, BUFFER_BYTES_MAX));
+        let buffer_bytes: usize = pool_bytes.clamp(BUFFER_BYTES_MIN, BUFFER_BYTES_MAX);
+        let memory: Reservation = host.memory.charge_backlog(Backlog::Recent, 0);
         Arc::new(Ephemeral {
             host: Arc::clone(host),
             raft: Arc::clone(raft),
             sender: OnceLock::default(),
-            recent: Mutex::new((recent, host.memory.empty(Pool::Replication))),
+            buffer_bytes,
+            recent: Mutex::new((Recent::new(buffer_bytes), memory)),
             news: watch::Sender::default(),
             acknowledged: Notify::default(),
             next_reader: AtomicU64::new(0),
@@ -192,13 +194,10 @@ impl Ephemeral {
     fn update<T>(&self, change: impl FnOnce(&mut Recent, Duration) -> T) -> T {
         let mut guard = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
         let (recent, memory) = &mut *guard;
+        let bytes_max: usize = self.host.memory.backlog_bytes_max(Backlog::Recent);
+        recent.set_capacity(bytes_max.min(self.buffer_bytes));
         let result = change(recent, self.host.clock.elapsed());
-        if self.host.memory.is_reclaiming() {
-            recent.shrink_to(RECLAIMING_BYTES);
-        }
-        if memory.bytes() != recent.bytes() {
-            *memory = self.host.memory.charge(Pool::Replication, recent.bytes());
-        }
+        memory.recharge(recent.bytes());
         result
     }
 
@@ -294,5 +293,32 @@ impl Drop for Feed {
             .update(|recent, _| recent.remove(self.reader));
         let unread = self.ephemeral.end() - self.position;
         self.ephemeral.host.metrics.ephemeral("dropped", unread);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use atoll_node_host::memory::{MemoryBudget, Plan};
+
+    use super::*;
+    use crate::fixture::Fixture;
+
+    #[tokio::test]
+    async fn the_buffer_shrinks_only_while_a_large_write_needs_the_memory() {
+        let budget = MemoryBudget::new(Plan::new(None, Some(512 << 20)));
+        let eu = Fixture::with_memory(budget.clone()).await;
+        let ephemeral = Ephemeral::new(&eu.host, &eu.raft);
+        let _stalled: Feed = ephemeral.feed();
+        let mib_after_burst = || -> usize {
+            for _ in 0..100 {
+                ephemeral.announce("room".into(), vec![0_u8; 40_000].into());
+            }
+            budget.backlog_bytes(Backlog::Recent).div_ceil(1 << 20)
+        };
+        assert_eq!(mib_after_burst(), 4);
+        let write: Reservation = budget.charge(Pool::Apply, 336 << 20);
+        assert_eq!(mib_after_burst(), 2);
+        drop(write);
+        assert_eq!(mib_after_burst(), 6);
     }
 }

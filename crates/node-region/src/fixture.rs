@@ -47,6 +47,10 @@ pub(crate) struct Fixture {
 
 impl Fixture {
     pub(crate) async fn new() -> Fixture {
+        Fixture::with_memory(MemoryBudget::default()).await
+    }
+
+    pub(crate) async fn with_memory(memory: MemoryBudget) -> Fixture {
         let engine: Arc<dyn Engine> = Arc::new(MemoryEngine::new());
         let surroundings = Surroundings {
             engine: Some(Arc::clone(&engine)),
@@ -63,7 +67,7 @@ impl Fixture {
             clock,
             None,
             Arc::new(Metrics::off()),
-            MemoryBudget::default(),
+            memory,
         );
         let raft = Box::pin(start_raft(&host, engine)).await;
         let peers = Arc::new(Peers::new(raft.replica()));

@@ -175,8 +175,9 @@ impl Recent {
         self.free_unused();
     }
 
-    /// Discards the oldest messages beyond `bytes`, even if a reader needs them.
-    pub fn shrink_to(&mut self, bytes: usize) {
+    /// Changes the capacity, and discards the oldest messages beyond it, even if a reader needs them.
+    pub fn set_capacity(&mut self, bytes: usize) {
+        self.capacity_bytes = bytes;
         while self.bytes() > bytes {
             self.taken.pop_front();
         }
@@ -357,7 +358,7 @@ mod tests {
     #[test]
     fn a_reader_counts_the_messages_that_shrinking_drops() {
         let mut recent = filled(Reader::Local(1), 1000);
-        recent.shrink_to(10 << 10);
+        recent.set_capacity(10 << 10);
         let (messages, missed) = recent.read(&mut 0, usize::MAX, |_| true);
         assert_eq!((messages.len(), missed), (10, 990));
     }

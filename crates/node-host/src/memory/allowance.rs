@@ -24,7 +24,6 @@ pub struct Committed(MemoryBudget);
 impl Drop for Committed {
     fn drop(&mut self) {
         self.0.0.committed_bytes.store(0, Relaxed);
-        self.0.0.is_reclaiming.store(false, Relaxed);
     }
 }
 
@@ -54,7 +53,7 @@ impl MemoryBudget {
         let mut reservation = self.reserve(Pool::Apply, wanted).await;
         loop {
             let spare = self.spare_bytes(request_bytes);
-            if spare >= self.awaited_bytes(bytes) {
+            if spare >= self.awaited_bytes(bytes) && self.backlogs_fit() {
                 reservation.record(spare.clamp(bytes, wanted));
                 self.0.granted_bytes.fetch_add(reservation.bytes, Relaxed);
                 reservation.is_granted = true;
@@ -80,14 +79,7 @@ impl MemoryBudget {
         // A turn in the pool could belong to a later write, which waits for this one.
         self.0.committed_bytes.store(bytes, Relaxed);
         let committed = Committed(self.clone());
-        if self
-            .await_spare(bytes, command_bytes, COMMITTED_WAIT - WAIT)
-            .await
-        {
-            return committed;
-        }
-        self.0.is_reclaiming.store(true, Relaxed);
-        if !self.await_spare(bytes, command_bytes, WAIT).await
+        if !self.await_spare(bytes, command_bytes, COMMITTED_WAIT).await
             && self.disconnecting_helps(bytes, command_bytes)
         {
             tracing::warn!(
@@ -101,9 +93,21 @@ impl MemoryBudget {
         committed
     }
 
-    /// Whether a committed write needs the memory of at-most-once messages. Their buffers must check this more often than [`WAIT`].
-    pub fn is_reclaiming(&self) -> bool {
-        self.0.is_reclaiming.load(Relaxed)
+    /// Like [`MemoryBudget::reserve`], but also waits while a write's allowance leaves too little. Cancel-safe.
+    ///
+    /// The pool's part for small reservations stays available.
+    pub async fn reserve_beside_apply(&self, pool: Pool, bytes: usize) -> Reservation {
+        loop {
+            let reservation: Reservation = self.reserve(pool, bytes).await;
+            if self.reserved_bytes(Pool::Apply) == 0
+                || self.reserved_bytes(pool) <= self.capacity(pool) / 8
+                || !self.is_exhausted(0)
+            {
+                return reservation;
+            }
+            drop(reservation);
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
     }
 
     /// Whether clients hold the missing memory, or more than the share of small requests.
@@ -117,7 +121,7 @@ impl MemoryBudget {
     async fn await_spare(&self, bytes: usize, command_bytes: usize, timeout: Duration) -> bool {
         let deadline: Instant = Instant::now() + timeout;
         while self.0.granted_bytes.load(Relaxed) + SMALL_BYTES < bytes
-            && self.spare_bytes(command_bytes) < self.awaited_bytes(bytes)
+            && (self.spare_bytes(command_bytes) < self.awaited_bytes(bytes) || !self.backlogs_fit())
         {
             if Instant::now() >= deadline {
                 return false;

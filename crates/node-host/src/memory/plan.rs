@@ -4,7 +4,7 @@ use super::MemoryError;
 
 /// The documented pod size, which accepts every request within the documented limits.
 pub const STANDARD_BYTES: usize = 512 << 20;
-/// Code, stacks, connections, small requests and the allocator's overhead.
+/// Code, stacks, connections, small requests, the minimum of each backlog, and the allocator's overhead.
 const BASE_BYTES: usize = 64 << 20;
 /// A flush of the write buffers, and the compaction that follows, must fit into the reserve of a full disk.
 const BUFFER_BYTES_MAX: usize = 64 << 20;

@@ -265,21 +265,58 @@ async fn a_leader_keeps_the_memory_of_a_write_whose_proposer_gives_up() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_delayed_write_reclaims_message_buffers_until_it_is_applied() {
-    let budget = limited(512);
-    let messages = budget.charge(Pool::Replication, 64 * MIB);
-    let mut reserving = Box::pin(budget.reserve_committed(336 * MIB, 10));
-    for expected in [false, true] {
+async fn a_write_waits_until_each_backlog_fits_beside_it() {
+    for backlog in Backlog::ALL {
+        let budget = limited(512);
+        let mut messages = budget.charge_backlog(backlog, 30 * MIB);
         assert!(
-            tokio::time::timeout(WAIT * 5 / 4, &mut reserving)
-                .await
-                .is_err()
+            budget
+                .reserve_committed(306 * MIB, 10)
+                .now_or_never()
+                .is_some()
         );
-        assert_eq!(budget.is_reclaiming(), expected);
+        let granted = budget.admit_to_apply(336 * MIB, MIB).await;
+        assert_eq!(granted.unwrap_err(), MemoryError::Busy);
+
+        let mut reserving = Box::pin(budget.reserve_committed(336 * MIB, MIB));
+        assert!(tokio::time::timeout(WAIT, &mut reserving).await.is_err());
+        assert_eq!(budget.backlog_bytes_max(backlog), 2 * MIB);
+        messages.recharge(2 * MIB);
+        let committed = tokio::time::timeout(WAIT, reserving).await.unwrap();
+        assert!(budget.is_over_limit(backlog, 1));
+        drop(committed);
+        assert_eq!(budget.backlog_bytes_max(backlog), 336 * MIB);
     }
-    drop(messages);
-    let committed = tokio::time::timeout(WAIT / 4, reserving).await.unwrap();
-    assert!(budget.is_reclaiming());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backlog_cannot_block_a_committed_write_indefinitely() {
+    let budget = limited(512);
+    let _messages = budget.charge_backlog(Backlog::Unread, 30 * MIB);
+    let reserving = budget.reserve_committed(336 * MIB, 10);
+    assert!(tokio::time::timeout(5 * WAIT, reserving).await.is_ok());
+}
+
+#[tokio::test(start_paused = true)]
+async fn small_requests_get_only_their_part_of_a_pool_beside_the_largest_write() {
+    let budget = limited(512);
+    let admitted = || -> Vec<Reservation> {
+        (0..200)
+            .map_while(|_| budget.admit_now(Pool::Clients, MIB).ok())
+            .collect()
+    };
+    assert_eq!(admitted().len(), 148);
+    let _committed = budget.reserve_committed(336 * MIB, 10).await;
+    assert_eq!(admitted().len(), 8);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_one_script_starts_beside_the_largest_write() {
+    let budget = limited(512);
+    let committed = budget.reserve_committed(336 * MIB, 10).await;
+    let job = || budget.reserve_beside_apply(Pool::Scripts, 6 * MIB);
+    let (_first, mut second) = (job().now_or_never().unwrap(), Box::pin(job()));
+    assert!(tokio::time::timeout(WAIT, &mut second).await.is_err());
     drop(committed);
-    assert!(!budget.is_reclaiming());
+    assert!(tokio::time::timeout(WAIT, second).await.is_ok());
 }

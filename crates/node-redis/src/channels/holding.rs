@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use atoll_core::VersionVector;
-use atoll_node_host::memory::{MemoryBudget, Pool, Reservation};
+use atoll_node_host::memory::{Backlog, MemoryBudget, Reservation};
 
 use super::Delivery;
 
@@ -40,22 +40,22 @@ impl Holding {
         queue.waiting.push_back((
             delivery,
             Instant::now() + HELD_FOR,
-            memory.charge(Pool::Replication, bytes),
+            memory.charge_backlog(Backlog::Held, bytes),
         ));
+        self.shed(memory)
+    }
+
+    /// Drops the messages that do not fit into memory, and returns their number.
+    pub(super) fn shed(&mut self, memory: &MemoryBudget) -> u64 {
+        let bytes_max: usize = BYTES_MAX.min(memory.backlog_bytes_max(Backlog::Held));
         let mut dropped = 0;
-        while self.0.values().map(|queue| queue.bytes).sum::<usize>() > BYTES_MAX
+        while self.0.values().map(|queue| queue.bytes).sum::<usize>() > bytes_max
             && let Some(longest) = self.0.values_mut().max_by_key(|queue| queue.bytes)
         {
             longest.pop();
             dropped += 1;
         }
         dropped
-    }
-
-    /// Drops all messages, and returns their number.
-    pub(super) fn clear(&mut self) -> u64 {
-        let queues = std::mem::take(&mut self.0).into_values();
-        queues.map(|queue| queue.waiting.len() as u64).sum()
     }
 
     /// Returns the number of messages that have timed out.
@@ -94,6 +94,7 @@ impl Queue {
 #[cfg(test)]
 mod tests {
     use atoll_core::ReplicaId;
+    use atoll_node_host::memory::{Plan, Pool};
 
     use super::*;
     use crate::channels::{Audience, Message};
@@ -102,35 +103,41 @@ mod tests {
         VersionVector::from_iter([(ReplicaId(1), seq)])
     }
 
+    fn delivery(seq: u64, payload: Vec<u8>) -> Delivery {
+        let message = Message {
+            audience: Audience {
+                is_global: true,
+                database: None,
+            },
+            channel: "news".into(),
+            payload: payload.into(),
+            pattern: None,
+        };
+        Delivery {
+            message,
+            skips_global: false,
+            after: vector(seq),
+        }
+    }
+
     fn filled(memory: &MemoryBudget) -> Holding {
         let mut holding = Holding::default();
         for (sender, seq, text) in [(1, 2, "a"), (1, 1, "b"), (2, 1, "c"), (2, 9, "d")] {
-            let message = Message {
-                audience: Audience {
-                    is_global: true,
-                    database: None,
-                },
-                channel: "news".into(),
-                payload: text.into(),
-                pattern: None,
-            };
-            let delivery = Delivery {
-                message,
-                skips_global: false,
-                after: vector(seq),
-            };
-            holding.hold(sender, delivery, memory);
+            holding.hold(sender, delivery(seq, text.into()), memory);
         }
         holding
     }
 
     #[test]
-    fn clearing_counts_all_messages_and_frees_their_memory() {
-        let memory = MemoryBudget::default();
+    fn a_large_write_displaces_earlier_and_later_messages_of_the_longest_queue() {
+        let memory = MemoryBudget::new(Plan::new(None, Some(512 << 20)));
         let mut holding: Holding = filled(&memory);
-        assert_eq!(holding.clear(), 4);
-        assert!(holding.is_empty());
-        assert_eq!(memory.reserved_bytes(Pool::Replication), 0);
+        let small_bytes: usize = memory.backlog_bytes(Backlog::Held);
+        assert_eq!(holding.hold(3, delivery(1, vec![0; 3 << 20]), &memory), 0);
+        let _write = memory.charge(Pool::Apply, 336 << 20);
+        assert_eq!(holding.shed(&memory), 1);
+        assert_eq!(holding.hold(3, delivery(1, vec![0; 3 << 20]), &memory), 1);
+        assert_eq!(memory.reserved_bytes(Pool::Replication), small_bytes);
     }
 
     #[test]

@@ -1,16 +1,17 @@
 //! The messages that wait for one subscriber. After a dropped message, the subscriber gets no others, and is disconnected.
 
 use std::collections::VecDeque;
-use std::sync::Mutex;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 
 use tokio::sync::Notify;
 
-use atoll_node_host::memory::MemoryBudget;
+use atoll_node_host::memory::{Backlog::Unread, MemoryBudget};
 
 use super::Message;
 use super::backlog::Backlog;
 use crate::locked;
-use crate::memory::Share;
+use crate::memory::{Share, UNCOUNTED_BYTES};
 
 const BYTES_MAX: usize = 32 << 20;
 
@@ -19,6 +20,9 @@ pub(crate) struct Inbox {
     queue: Mutex<Option<Queue>>,
     changed: Notify,
     pub(super) shared: Backlog,
+    /// What the socket did not accept. Shared payloads are included.
+    unsent_bytes: Arc<AtomicUsize>,
+    memory: MemoryBudget,
 }
 
 struct Queue {
@@ -28,16 +32,18 @@ struct Queue {
 }
 
 impl Inbox {
-    pub(crate) fn new(memory: &MemoryBudget) -> Inbox {
+    pub(crate) fn new(memory: &MemoryBudget, unsent_bytes: Arc<AtomicUsize>) -> Inbox {
         let queue = Queue {
             messages: VecDeque::new(),
             bytes: 0,
-            share: Share::new(memory),
+            share: Share::unread(memory),
         };
         Inbox {
             queue: Mutex::new(Some(queue)),
             changed: Notify::new(),
             shared: Backlog::default(),
+            unsent_bytes,
+            memory: memory.clone(),
         }
     }
 
@@ -53,10 +59,28 @@ impl Inbox {
         }
         queue.messages.push_back(message);
         self.changed.notify_one();
-        if queue.bytes + self.shared.bytes() <= BYTES_MAX && queue.share.hold(queue.bytes).is_ok() {
+        if queue.bytes + self.shared.bytes() <= BYTES_MAX
+            && queue.share.hold(queue.bytes).is_ok()
+            && (self.lag_with(queue.bytes) == 0 || !self.memory.is_over_limit(Unread, 0))
+        {
             return 0;
         }
         guard.take().map_or(0, |queue| queue.messages.len() as u64)
+    }
+
+    /// What the subscriber has not read, or zero if it keeps up.
+    pub(super) fn lag_bytes(&self) -> usize {
+        self.lag_with(locked(&self.queue).as_ref().map_or(0, |queue| queue.bytes))
+    }
+
+    fn lag_with(&self, queued_bytes: usize) -> usize {
+        let unsent: usize = self.unsent_bytes.load(Ordering::Relaxed);
+        let unread: usize = queued_bytes + self.shared.bytes().max(unsent);
+        if unread > UNCOUNTED_BYTES || unsent > 0 {
+            unread
+        } else {
+            0
+        }
     }
 
     /// Disconnects the subscriber. Returns the number of dropped messages, where the socket's backlog counts as one.

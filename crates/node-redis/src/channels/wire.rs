@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use atoll_core::VersionVector;
 use atoll_core::wire::pb;
 use atoll_node_data::EphemeralMessage;
-use atoll_node_host::memory::{MemoryBudget, Pool, Reservation};
+use atoll_node_host::memory::{Backlog, MemoryBudget, Reservation};
 
 use super::{Audience, Delivery, Message};
 use crate::notifications;
@@ -129,9 +129,21 @@ impl Decoder {
             .retain(|_, partial| Instant::now() < partial.expires);
     }
 
-    /// Drops all incomplete messages, and returns their number.
-    pub(crate) fn clear(&mut self) -> u64 {
-        std::mem::take(&mut self.by_sender).len() as u64
+    /// Drops the largest incomplete messages until the others fit into memory, and returns their number.
+    pub(crate) fn shed(&mut self) -> u64 {
+        let mut dropped: u64 = 0;
+        while self.memory.is_over_limit(Backlog::Incomplete, 0)
+            && let Some(sender) = self.largest()
+        {
+            self.by_sender.remove(&sender);
+            dropped += 1;
+        }
+        dropped
+    }
+
+    fn largest(&self) -> Option<u64> {
+        let largest = self.by_sender.iter().max_by_key(|(_, one)| one.body.len());
+        largest.map(|(sender, _)| *sender)
     }
 
     fn reassemble(&mut self, carrier: &EphemeralMessage) -> Option<Bytes> {
@@ -151,7 +163,7 @@ impl Decoder {
             return Some(body.into());
         }
         let partial = Partial {
-            _memory: self.memory.charge(Pool::Replication, body.len()),
+            _memory: self.memory.charge_backlog(Backlog::Incomplete, body.len()),
             body,
             next_number: carrier.number.wrapping_add(1),
             expires: Instant::now() + FRAGMENT_TIMEOUT,
@@ -164,6 +176,7 @@ impl Decoder {
 #[cfg(test)]
 mod tests {
     use atoll_core::ReplicaId;
+    use atoll_node_host::memory::{Plan, Pool};
 
     use super::*;
 
@@ -184,6 +197,26 @@ mod tests {
         let carriers = encode(&message(b"hi".to_vec()), &VersionVector::new());
         assert_eq!(carriers[0].channel, "\0redis");
         assert_eq!(carriers[0].payload, "\0\0\0\0\0\0\0\x04newshi");
+    }
+
+    #[test]
+    fn a_large_write_displaces_only_the_largest_incomplete_message() {
+        let memory = MemoryBudget::new(Plan::new(None, Some(512 << 20)));
+        let mut decoder = Decoder::new(&memory);
+        for (sender, bytes) in [(1, 3 << 20), (2, 70_000)] {
+            let mut carriers = encode(&message(vec![0; bytes]), &VersionVector::new());
+            carriers.pop();
+            for (number, carrier) in (0_u64..).zip(carriers) {
+                decoder.decode(&EphemeralMessage {
+                    sender,
+                    number,
+                    ..carrier
+                });
+            }
+        }
+        assert_eq!(decoder.shed(), 0);
+        let _write = memory.charge(Pool::Apply, 336 << 20);
+        assert_eq!((decoder.shed(), decoder.largest()), (1, Some(2)));
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! Nodes in this process, over loopback.
 
+mod backlogs;
 mod checkpoints;
 mod chores;
 mod clock_jump;
