@@ -12,7 +12,7 @@ use atoll_core::types::mixed::{Draft, Fault, Keyspace, Kind, Outcome, Scope, Spa
 use atoll_core::view::Lens;
 use atoll_core::{Allowance, CollectionName, DataType, Path, Slot};
 
-use crate::engine::{Decoded, Family, Read};
+use crate::engine::{Decoded, Family, Read, Streaming};
 use crate::records::deferred::Deferred;
 use crate::records::index::Index;
 use crate::records::{slot, slot_key};
@@ -27,6 +27,8 @@ pub struct Space<'a> {
     removed: Extent,
     allowance: Allowance,
     deferred: OnceCell<Deferred>,
+    /// Set during [`Keyspace::streaming`].
+    is_streaming: Cell<bool>,
 }
 
 enum State<'a> {
@@ -40,6 +42,7 @@ impl<'a> Space<'a> {
     pub fn stored(read: &'a dyn Read, catalog: &'a Catalog) -> Self {
         Space {
             state: State::Stored(read),
+            is_streaming: Cell::new(false),
             allowance: Allowance::default(),
             catalog,
             failure: Cell::default(),
@@ -55,6 +58,7 @@ impl<'a> Space<'a> {
     ) -> Self {
         Space {
             state: State::Applying(tx),
+            is_streaming: Cell::new(false),
             allowance,
             catalog,
             failure: Cell::default(),
@@ -95,6 +99,11 @@ impl<'a> Space<'a> {
         read: impl FnOnce(&Transaction<'_>) -> Result<T, StoreError>,
     ) -> Outcome<T> {
         self.noted(match self.state {
+            State::Stored(stored) if self.is_streaming.get() => {
+                let streaming = Streaming(stored);
+                let tx = Transaction::new(&streaming, 0);
+                read(&tx)
+            }
             State::Stored(stored) => read(&Transaction::new(stored, 0)),
             State::Applying(tx) => read(tx),
         })
@@ -169,6 +178,7 @@ impl Keyspace for Space<'_> {
             return Ok(Slot::default());
         }
         self.noted(match self.state {
+            State::Stored(read) if self.is_streaming.get() => stored_slot(&Streaming(read), at),
             State::Stored(read) => stored_slot(read, at),
             State::Applying(tx) => tx.slot(at),
         })
@@ -197,6 +207,20 @@ impl Keyspace for Space<'_> {
 
     fn keeps_values(&self) -> bool {
         matches!(self.state, State::Stored(_))
+    }
+
+    fn streaming(&self, work: &mut dyn FnMut() -> Outcome<()>) -> Outcome<()> {
+        let was_streaming: bool = self.is_streaming.replace(true);
+        let outcome: Outcome<()> = work();
+        self.is_streaming.set(was_streaming);
+        outcome
+    }
+
+    fn keep_memory(&self, bytes: usize) -> Outcome<()> {
+        match self.state {
+            State::Stored(read) => self.noted(read.keep_memory(bytes).map_err(StoreError::from)),
+            State::Applying(_) => Ok(()),
+        }
     }
 
     fn each_below(&self, root: &SlotName, visit: &mut dyn FnMut(Path, Slot)) -> Outcome<usize> {

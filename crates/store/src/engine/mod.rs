@@ -20,6 +20,7 @@ mod memory;
 mod rocks;
 mod runs;
 mod stage;
+mod streaming;
 
 use std::{
     ops::{Bound, ControlFlow},
@@ -29,7 +30,6 @@ use std::{
 use atoll_core::Level;
 use bytes::Bytes;
 
-pub(crate) use self::stage::KeyRange;
 pub use self::{
     batch::{Batch, Change},
     budget::Budgeted,
@@ -38,6 +38,7 @@ pub use self::{
     rocks::{Memory, RocksEngine, Settings},
     stage::Stage,
 };
+pub(crate) use self::{stage::KeyRange, streaming::Streaming};
 pub use crate::error::{EngineError, OpenError};
 
 /// Reads bytes, from the engine as it is now or from a snapshot of it.

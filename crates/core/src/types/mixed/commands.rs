@@ -235,6 +235,15 @@ impl Call {
         ) || self.reaches_all_keys()
     }
 
+    /// Whether loading a Set or Map at once is faster than streaming it. No result depends on this.
+    pub(super) fn needs_all_members(&self) -> bool {
+        self.writes()
+            || matches!(
+                self.command.name,
+                "hgetall" | "hkeys" | "hvals" | "smembers" | "sunion" | "zunion"
+            )
+    }
+
     /// How long one that blocks is to wait; `None`: for ever.
     ///
     /// # Errors

@@ -33,6 +33,8 @@ pub struct Draft<'a> {
     /// The stored kinds of the large keys that were listed.
     listed_kinds: RefCell<BTreeMap<Key, Option<Kind>>>,
     drawn: u64,
+    /// [`Call::needs_all_members`] of the current command.
+    needs_all: bool,
     /// If set, `SCAN` lists only keys with these prefixes. Apply never sets this.
     pub scan_prefixes: Option<Vec<String>>,
     /// Lets `GET` and `MGET` use cached strings. [`Draft::seen`] then omits their keys, so scripts and apply never set this.
@@ -53,6 +55,7 @@ impl<'a> Draft<'a> {
             keys: BTreeMap::new(),
             listed_kinds: RefCell::default(),
             drawn: 0,
+            needs_all: false,
             scan_prefixes: None,
             uses_cached_strings: false,
         }
@@ -71,6 +74,7 @@ impl<'a> Draft<'a> {
             return Err(Refusal::RegionTooOld.because(detail).into());
         }
         self.drawn = call.seed;
+        self.needs_all = call.needs_all_members();
         let (is_removal, is_derived) = (call.is_removal(self.now_ms), call.is_read_modify_write());
         self.effort.has_written.set(false);
         match call.command.run(self, &call.arguments) {
@@ -229,7 +233,13 @@ impl<'a> Draft<'a> {
         let key = match self.keys.entry(root) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(place) => {
-                let mut key = read(self.space, place.key().clone(), &self.effort, self.now_ms)?;
+                let mut key = read(
+                    self.space,
+                    place.key().clone(),
+                    &self.effort,
+                    self.now_ms,
+                    self.needs_all,
+                )?;
                 self.effort.work(Effort::KEY + key.held_bytes())?;
                 if self.effort.spent() > Effort::KEPT
                     && key.held_bytes() > Effort::KEY
@@ -255,7 +265,7 @@ impl<'a> Draft<'a> {
         if let Some(kind) = self.listed_kinds.borrow().get(key) {
             return Ok(*kind);
         }
-        let stored: KeyDraft<'a> = read(self.space, root, &self.effort, self.now_ms)?;
+        let stored: KeyDraft<'a> = read(self.space, root, &self.effort, self.now_ms, false)?;
         let kind: Option<Kind> = stored.shown();
         if stored.held_bytes() > REREAD_BYTES_MAX {
             self.effort
@@ -327,11 +337,14 @@ fn read<'a>(
     root: SlotName,
     effort: &Rc<Effort>,
     now_ms: u64,
+    needs_all: bool,
 ) -> Outcome<KeyDraft<'a>> {
     let lens = space.lens(&root.collection)?;
     let stored: Box<dyn Stored> = match lens.spec.data_type {
         DataType::Mixed => Box::new(MixedKey::read(space, root, effort, now_ms)?),
-        _ => Box::new(TypedKey::read(space, lens, root, effort, now_ms)?),
+        _ => Box::new(TypedKey::read(
+            space, lens, root, effort, now_ms, needs_all,
+        )?),
     };
     Ok(KeyDraft::new(stored, Rc::clone(effort), now_ms))
 }

@@ -29,6 +29,10 @@ pub trait Keyspace {
     fn cached_string(&self, root: &SlotName, now_ms: u64) -> Outcome<Option<Bytes>>;
     /// Whether a draft may keep all values that it has read, because reading them has reserved memory. No result depends on this.
     fn keeps_values(&self) -> bool;
+    /// Runs `work`, whose reads of slots reserve memory for only one page at a time.
+    fn streaming(&self, work: &mut dyn FnMut() -> Outcome<()>) -> Outcome<()>;
+    /// Reserves memory for what a draft keeps of such reads.
+    fn keep_memory(&self, bytes: usize) -> Outcome<()>;
     /// The memory that a draft may hold.
     fn allowance(&self) -> Allowance;
     /// Visits the slots below a key's root or another slot, without holding them all.

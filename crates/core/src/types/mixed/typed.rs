@@ -1,9 +1,10 @@
-//! A Register, Counter, Set or Map as Redis' commands see it. It is read in one pass, and written by its own operations.
+//! A Register, Counter, Set or Map as Redis' commands see it. It is opened in one pass, and written by its own operations.
 
 mod directory;
 mod level_nine;
 mod members;
 mod source;
+mod streamed;
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -15,6 +16,7 @@ use serde_json::{Value as Json, json};
 use self::level_nine::Rendered;
 use self::members::Members;
 use self::source::Source;
+use self::streamed::Streamed;
 use super::effort::Effort;
 use super::element::{self, Edit, Element, Kind};
 use super::stored::{Edits, Keyspace, Span, Stored};
@@ -45,16 +47,16 @@ pub(super) struct TypedKey<'a> {
 /// The members of a Set or Map.
 trait Listing {
     fn length(&self) -> usize;
-    /// What they all would take as [`Element`]s.
+    /// The work of opening the key: at most what they all would take as [`Element`]s.
     fn bytes(&self) -> usize;
     /// The memory that the listing takes.
     fn kept_bytes(&self) -> usize;
     fn element(&self, source: &Source<'_>, id: &Bytes) -> Outcome<Option<Element>>;
-    fn rows(&self, span: &Span) -> Vec<Bytes>;
+    fn rows(&self, source: &Source<'_>, span: &Span) -> Outcome<Vec<Bytes>>;
     /// The kind of the field that a write to this name changes.
-    fn field_kind(&self, name: &Bytes) -> Option<FieldKind>;
+    fn field_kind(&self, source: &Source<'_>, name: &Bytes) -> Outcome<Option<FieldKind>>;
     /// The elements of a Set that show as this name.
-    fn spellings(&self, name: &Bytes, level: Level) -> Vec<Json>;
+    fn spellings(&self, source: &Source<'_>, name: &Bytes, level: Level) -> Outcome<Vec<Json>>;
 }
 
 impl<'a> TypedKey<'a> {
@@ -64,9 +66,10 @@ impl<'a> TypedKey<'a> {
         root: SlotName,
         effort: &Rc<Effort>,
         now_ms: u64,
+        needs_all: bool,
     ) -> Outcome<TypedKey<'a>> {
         let kind = kind_of(lens.spec)?;
-        let (source, slot) = Source::open(space, lens, root, effort, now_ms)?;
+        let (source, slot) = Source::open(space, lens, root, effort, now_ms, needs_all)?;
         let expires = slot.expires().map(|expires| expires.at);
         let mut fingerprint = view::fingerprint(&[(Path::root(), slot.clone())]);
         let mut string = None::<Bytes>;
@@ -75,6 +78,8 @@ impl<'a> TypedKey<'a> {
             Box::<Members>::default()
         } else if lens.level < Level::ALLOWANCES {
             Box::new(Rendered::read(&source, kind, slot, &mut fingerprint)?)
+        } else if source.is_streamed {
+            Box::new(Streamed::read(&source, &mut fingerprint)?)
         } else {
             Box::new(Members::read(&source, &mut fingerprint)?)
         };
@@ -114,12 +119,17 @@ impl<'a> TypedKey<'a> {
             value = Some(base.saturating_add(added).to_string().into());
         }
         let name = names::text(&edit.name);
-        let field = self.members.field_kind(&edit.name).filter(|_| !is_cleared);
+        let field = self
+            .members
+            .field_kind(&self.source, &edit.name)?
+            .filter(|_| !is_cleared);
         let counts = edit.added.filter(|_| !edit.resets);
         let operations = match (self.data_type, value) {
             (DataType::Set, Some(_)) => json!({ "add": [name] }),
             (DataType::Set, None) => {
-                let mut spellings = self.members.spellings(&edit.name, self.level);
+                let mut spellings = self
+                    .members
+                    .spellings(&self.source, &edit.name, self.level)?;
                 if spellings.is_empty() {
                     spellings.push(json!(name));
                 }
@@ -212,7 +222,7 @@ impl Stored for TypedKey<'_> {
         Ok(if self.has_string() {
             span.among(&BTreeSet::from([Bytes::new()]))
         } else {
-            self.members.rows(span)
+            self.members.rows(&self.source, span)?
         })
     }
 

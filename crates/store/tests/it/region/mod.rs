@@ -63,5 +63,6 @@ mod texts;
 mod transfer;
 mod trim;
 mod truncate;
+mod typed_reads;
 mod upkeep;
 mod write_costs;

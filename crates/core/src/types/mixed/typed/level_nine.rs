@@ -95,16 +95,16 @@ impl Listing for Rendered {
         Ok(self.elements.get(id).cloned())
     }
 
-    fn rows(&self, span: &Span) -> Vec<Bytes> {
-        span.among(&self.rows)
+    fn rows(&self, _: &Source<'_>, span: &Span) -> Outcome<Vec<Bytes>> {
+        Ok(span.among(&self.rows))
     }
 
-    fn field_kind(&self, name: &Bytes) -> Option<FieldKind> {
-        self.fields.get(&*names::text(name)).copied()
+    fn field_kind(&self, _: &Source<'_>, name: &Bytes) -> Outcome<Option<FieldKind>> {
+        Ok(self.fields.get(&*names::text(name)).copied())
     }
 
-    fn spellings(&self, name: &Bytes, _: Level) -> Vec<Json> {
-        self.spellings.get(name).cloned().unwrap_or_default()
+    fn spellings(&self, _: &Source<'_>, name: &Bytes, _: Level) -> Outcome<Vec<Json>> {
+        Ok(self.spellings.get(name).cloned().unwrap_or_default())
     }
 }
 

@@ -31,46 +31,49 @@ pub(super) struct Members {
     length: usize,
     kept_bytes: usize,
     /// Beyond [`Effort::MAX`], the directory is incomplete, and the draft is rejected.
-    name_bytes: usize,
+    pub(super) name_bytes: usize,
     value_bytes: usize,
 }
 
+/// A live stored name.
+pub(super) enum Found {
+    Field(Field),
+    /// Of a Set, as JSON text.
+    Element(String),
+}
+
 /// A Map's field, as far as its slots have been read.
-struct Field {
-    name: String,
+pub(super) struct Field {
+    pub(super) name: String,
     kind: FieldKind,
     /// `None` for a set.
-    value: Option<Bytes>,
-    bytes: usize,
+    pub(super) value: Option<Bytes>,
+    pub(super) bytes: usize,
 }
 
 impl Members {
     /// Also extends the `fingerprint` of the root to the whole key.
     pub(super) fn read(source: &Source<'_>, fingerprint: &mut u128) -> Outcome<Members> {
         let (mut members, lens) = (Members::default(), source.lens());
-        let (mut current, mut old_spellings) =
-            (None::<Field>, BTreeMap::<String, Vec<String>>::new());
-        source.each_below(&Path::root(), &mut |path, slot| {
-            if lens.spec.data_type == DataType::Map {
-                if let Some(next) = Field::of(source, &path, &slot) {
-                    let finished = current.take_if(|field| field.name != next.name);
-                    members.push_field(source, finished);
-                    current = Some(next.after(current.take()));
-                }
-            } else if let Some(text) = live_element(&path, &slot, 1) {
-                let canonical: Option<String> = respelled(&text, lens.level);
-                members.kept_bytes += canonical
-                    .as_ref()
-                    .map_or(0, |it| 2 * (SORTED_BYTES + it.len()));
-                if members.push(source, &text, None).is_some()
-                    && let Some(canonical) = canonical
-                {
-                    old_spellings.entry(canonical).or_default().push(text);
+        let mut old_spellings = BTreeMap::<String, Vec<String>>::new();
+        each_found(source, &Path::root(), fingerprint, &mut |found: Found| {
+            let earlier_bytes: usize = members.kept_bytes;
+            match found {
+                Found::Field(field) => members.push_field(source, field),
+                Found::Element(text) => {
+                    let canonical: Option<String> = respelled(&text, lens.level);
+                    members.kept_bytes += canonical
+                        .as_ref()
+                        .map_or(0, |it| 2 * (SORTED_BYTES + it.len()));
+                    if members.push(source, &text, None).is_some()
+                        && let Some(canonical) = canonical
+                    {
+                        old_spellings.entry(canonical).or_default().push(text);
+                    }
                 }
             }
-            *fingerprint = view::extend_fingerprint(*fingerprint, &[(path, slot)]);
+            source.reserve(members.kept_bytes - earlier_bytes)
         })?;
-        members.push_field(source, current);
         if members.name_bytes <= Effort::MAX {
             source.effort.check_memory(members.kept_bytes)?;
             members.finish(source, &hidden_spellings(source, old_spellings)?)?;
@@ -95,19 +98,16 @@ impl Members {
         place
     }
 
-    fn push_field(&mut self, source: &Source<'_>, field: Option<Field>) {
-        let Some(Field {
+    fn push_field(&mut self, source: &Source<'_>, field: Field) {
+        let Field {
             name,
             kind,
             value,
             bytes,
-        }) = field
-        else {
-            return;
-        };
+        } = field;
         self.value_bytes += bytes;
         let place = self.push(source, &name, Some(kind));
-        if source.space.keeps_values() && self.bytes() <= Effort::MAX {
+        if source.space.keeps_values() && !source.is_streamed && self.bytes() <= Effort::MAX {
             self.values.get_mut().extend(place.zip(value));
         }
     }
@@ -192,7 +192,7 @@ impl Listing for Members {
         }))
     }
 
-    fn rows(&self, span: &Span) -> Vec<Bytes> {
+    fn rows(&self, _: &Source<'_>, span: &Span) -> Outcome<Vec<Bytes>> {
         let (mut groups, mut rows) = (self.directory.groups(span), BTreeSet::<Bytes>::new());
         while rows.len() < span.count {
             let next = if span.is_backward {
@@ -208,26 +208,27 @@ impl Listing for Members {
                 .map(|one| index::row(element::Kind::Set, &self.name(*one), b""));
             rows.extend(found.filter(|row| span.from <= *row && *row < span.to));
         }
-        span.among(&rows)
+        Ok(span.among(&rows))
     }
 
-    fn field_kind(&self, name: &Bytes) -> Option<FieldKind> {
+    fn field_kind(&self, _: &Source<'_>, name: &Bytes) -> Outcome<Option<FieldKind>> {
         let text = names::text(name).into_owned();
-        self.aliases(&element::id(name))
+        Ok(self
+            .aliases(&element::id(name))
             .into_iter()
-            .find(|one| self.directory.text(*one) == text)?
-            .field
+            .find(|one| self.directory.text(*one) == text)
+            .and_then(|one| one.field))
     }
 
-    fn spellings(&self, name: &Bytes, level: Level) -> Vec<Json> {
+    fn spellings(&self, _: &Source<'_>, name: &Bytes, level: Level) -> Outcome<Vec<Json>> {
         let texts = self
             .aliases(&element::id(name))
             .into_iter()
             .map(|one| self.directory.text(one).to_owned());
-        distinct(texts, level)
+        Ok(distinct(texts, level)
             .iter()
             .filter_map(|text| serde_json::from_str::<Json>(text).ok())
-            .collect()
+            .collect())
     }
 }
 
@@ -266,6 +267,47 @@ impl Field {
     }
 }
 
+impl Found {
+    /// As a client sees it.
+    pub(super) fn name(&self) -> Bytes {
+        match self {
+            Found::Field(field) => name_of(&field.name, Some(field.kind)),
+            Found::Element(text) => name_of(text, None),
+        }
+    }
+}
+
+/// Visits the stored names below the root or a field in path order, and extends the `fingerprint` by their slots.
+pub(super) fn each_found(
+    source: &Source<'_>,
+    parent: &Path,
+    fingerprint: &mut u128,
+    visit: &mut dyn FnMut(Found) -> Outcome<()>,
+) -> Outcome<()> {
+    let is_map: bool = source.lens().spec.data_type == DataType::Map;
+    let mut current = None::<Field>;
+    let mut outcome: Outcome<()> = Ok(());
+    source.pass_below(parent, &mut |path, slot| {
+        let found: Option<Found> = if !is_map {
+            live_element(&path, &slot, 1).map(Found::Element)
+        } else if let Some(next) = Field::of(source, &path, &slot) {
+            let finished = current.take_if(|field| field.name != next.name);
+            current = Some(next.after(current.take()));
+            finished.map(Found::Field)
+        } else {
+            None
+        };
+        if outcome.is_ok()
+            && let Some(found) = found
+        {
+            outcome = visit(found);
+        }
+        *fingerprint = view::extend_fingerprint(*fingerprint, &[(path, slot)]);
+    })?;
+    outcome?;
+    current.map_or(Ok(()), |field| visit(Found::Field(field)))
+}
+
 fn name_of(text: &str, field: Option<FieldKind>) -> Bytes {
     if field.is_some() {
         names::bytes(text)
@@ -288,7 +330,7 @@ fn live_element(path: &Path, slot: &Slot, depth: usize) -> Option<String> {
 }
 
 /// Level 1 stored `1` and `1.0` separately, and readers see only one of them. `old` has such texts by their canonical form.
-fn hidden_spellings(
+pub(super) fn hidden_spellings(
     source: &Source<'_>,
     old: BTreeMap<String, Vec<String>>,
 ) -> Outcome<BTreeSet<String>> {
@@ -307,7 +349,7 @@ fn hidden_spellings(
 }
 
 /// A Map's set field as a JSON array.
-fn render_set(source: &Source<'_>, field: &Path) -> Outcome<Bytes> {
+pub(super) fn render_set(source: &Source<'_>, field: &Path) -> Outcome<Bytes> {
     let level = source.lens().level;
     let (mut texts, mut bytes, mut count) = (Vec::<String>::new(), 0_usize, 0_usize);
     let check =

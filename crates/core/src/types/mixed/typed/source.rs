@@ -16,6 +16,8 @@ pub(super) struct Source<'a> {
     pub(super) space: &'a dyn Keyspace,
     pub(super) root: SlotName,
     pub(super) effort: Rc<Effort>,
+    /// Whether a pass over the key reserves no lasting memory. Never set in apply.
+    pub(super) is_streamed: bool,
     declared: Lens<'a>,
     spec: CollectionSpec,
     outlived: Option<Outlived>,
@@ -29,6 +31,7 @@ impl<'a> Source<'a> {
         root: SlotName,
         effort: &Rc<Effort>,
         now_ms: u64,
+        needs_all: bool,
     ) -> Outcome<(Source<'a>, Slot)> {
         let mut spec: CollectionSpec = declared.spec.clone();
         if spec.policy == Policy::KeepSiblings {
@@ -42,6 +45,7 @@ impl<'a> Source<'a> {
             space,
             root,
             effort: Rc::clone(effort),
+            is_streamed: space.keeps_values() && !needs_all,
             declared,
             spec,
             outlived: slot.outlived(now_ms),
@@ -74,6 +78,29 @@ impl<'a> Source<'a> {
                 visit(path, slot);
             })?;
         Ok(())
+    }
+
+    /// Like [`Source::each_below`], for a caller that [reserves](Source::reserve) what it keeps.
+    pub(super) fn pass_below(
+        &self,
+        parent: &Path,
+        visit: &mut dyn FnMut(Path, Slot),
+    ) -> Outcome<()> {
+        if self.is_streamed {
+            self.space
+                .streaming(&mut || self.each_below(parent, &mut *visit))
+        } else {
+            self.each_below(parent, visit)
+        }
+    }
+
+    /// Reserves memory until the draft ends, unless reading the key has done that.
+    pub(super) fn reserve(&self, bytes: usize) -> Outcome<()> {
+        if self.is_streamed {
+            self.space.keep_memory(bytes)
+        } else {
+            Ok(())
+        }
     }
 
     /// The value of a Register or Counter with this root slot.

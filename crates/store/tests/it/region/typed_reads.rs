@@ -1,0 +1,230 @@
+//! Redis reads of a Set or Map that do not load the whole key.
+
+use std::ops::Bound;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use bytes::Bytes;
+
+use atoll_core::intent::Action;
+use atoll_core::types::mixed::Reply;
+use atoll_core::{Level, UpdateDelete};
+use atoll_dice::Dice;
+use atoll_store::Command;
+use atoll_store::engine::{Direction, EngineError, Family, Read, Visit};
+use atoll_store::mixed::Space;
+
+use super::commands::{at, intent, ops};
+use super::deferred_deletes::has_slices;
+use super::engines::Seat;
+use super::large::regions_with;
+use super::redis_clients::batch;
+use super::regions::Regions;
+
+const STRINGS: &str = r#""1" "1\uf77f" "\uf77f1" "1.0" "0" "true" "[1]" "é" "\uf7c3\uf7a9" "\uf7ff" "" "\"1\"" "LONG" "LONGer""#;
+const OTHERS: &str = "1 1.0 0 0.0 -0.0 1.5 true [1] [1.0]";
+const NAMES: &str = r#"1 1.0 0 0.0 -0.0 1.5 true [1] [1.0] é  "1" LONG LONGer LONGest absent"#;
+
+#[test]
+fn streamed_reads_equal_those_of_the_whole_key() {
+    let line: String = lengthen(&format!(
+        "hlen m:k, scard s:k, exists m:k s:k, type m:k, pttl m:k, pttl s:k, hmget m:k {NAMES}, smismember s:k {NAMES}, \
+         hscan m:k 0, sscan s:k 0, hrandfield m:k 2 withvalues, srandmember s:k, hgetall m:k, smembers s:k"
+    ));
+    let mut has_deferred = false;
+    for seed in 0..u64::from(atoll_dice::cases(40).max(20)) {
+        let mut dice = Dice::new(seed);
+        let mut regions = Regions::announced(2);
+        // Only level 1 stores several spellings of a number.
+        for element in OTHERS.split(' ') {
+            if dice.one_in(2) {
+                let add: Action = ops(&format!(r#"{{"add": [{element}]}}"#));
+                regions.write(0, 2, &[intent("s", "k", add)]);
+            }
+        }
+        regions.settle();
+        regions.apply(
+            0,
+            Command::Level {
+                now: at(3),
+                level: Level::NEWEST,
+            },
+        );
+        regions.settle();
+        for seat in &mut regions.seats {
+            seat.set_deferred_deletes_min(2);
+        }
+        for step in 1..=60_u64 {
+            let (place, ms) = (dice.index(2), 10 * step);
+            play(&mut regions, place, ms, &mut dice);
+            let seat: &Seat = &regions.seats[place];
+            let expected = run(seat, &**seat.engine(), ms, true, &line).unwrap();
+            let streamed = run(seat, &**seat.engine(), ms, false, &line).unwrap();
+            assert_eq!(streamed, expected, "seed {seed}, step {step}");
+            has_deferred |= has_slices(seat);
+        }
+    }
+    assert!(has_deferred);
+}
+
+#[test]
+fn short_replies_need_less_memory_than_the_key() {
+    let mut regions = regions_with(1, Level::NEWEST, UpdateDelete::UpdateWins);
+    for start in (0..8000_u32).step_by(1000) {
+        let names = Vec::from_iter((start..start + 1000).map(|n| format!(r#""{n:01000}""#)));
+        let set: Action = ops(&format!(r#"{{"add": [1, "1", {}]}}"#, names.join(",")));
+        let map: Action = ops(&format!(
+            r#"{{"put": {{{}: 1, "1": 2}}}}"#,
+            names.join(": 1,")
+        ));
+        regions.write(0, 1, &[intent("s", "k", set), intent("m", "k", map)]);
+    }
+    let seat: &Seat = &regions.seats[0];
+    let within = |limit_mib: usize, line: &str| {
+        let read = Budget {
+            read: &**seat.engine(),
+            limit_bytes: limit_mib << 20,
+            kept_bytes: AtomicUsize::new(0),
+        };
+        run(seat, &read, 2, false, line).map(|(replies, _)| replies)
+    };
+    assert_eq!(
+        within(4, "hlen m:k, scard s:k"),
+        Some(vec![Reply::Integer(8001); 2])
+    );
+    for (limit_mib, line) in [
+        (
+            4_usize,
+            "exists m:k s:k, type s:k, ttl m:k, hget m:k 1, hexists m:k x, hstrlen m:k 1, smismember s:k 1 x",
+        ),
+        (14, "hscan m:k 99999999999999"),
+        (14, "srandmember s:k"),
+        // These need several windows, and then all names.
+        (
+            128,
+            "sscan s:k 0 count 7000, srandmember s:k 20, hscan m:k 0 count 7000",
+        ),
+    ] {
+        let (expected, _) = run(seat, &**seat.engine(), 2, true, line).unwrap();
+        assert!(within(limit_mib, line) == Some(expected), "{line}");
+    }
+    for line in ["hgetall m:k", "smembers s:k", "scard s:k, smembers s:k"] {
+        assert!(within(14, line).is_none(), "{line}");
+    }
+}
+
+fn lengthen(text: &str) -> String {
+    text.replace("LONG", &"n".repeat(1100))
+}
+
+fn play(regions: &mut Regions, place: usize, ms: u64, dice: &mut Dice) {
+    let [name, other]: [String; 2] = [STRINGS, OTHERS].map(|all| {
+        let words: Vec<&str> = all.split(' ').collect();
+        lengthen(words[dice.index(words.len())])
+    });
+    let either: &str = if dice.one_in(2) { "m" } else { "s" };
+    let change = |collection: &str, text: &str| vec![intent(collection, "k", ops(text))];
+    let intents = match dice.below(14) {
+        0..=2 => change("s", &format!(r#"{{"add": [{name}, {other}]}}"#)),
+        3 => change("s", &format!(r#"{{"remove": [{name}, {other}]}}"#)),
+        4..=6 => change(
+            "m",
+            &format!(r#"{{"remove": [{name}], "put": {{{name}: {ms}}}}}"#),
+        ),
+        7 => change(
+            "m",
+            &format!(r#"{{"remove": [{name}], "increment": {{{name}: 1}}}}"#),
+        ),
+        8 => change(
+            "m",
+            &format!(r#"{{"remove": [{name}], "add": {{{name}: [{other}]}}}}"#),
+        ),
+        9 => change("m", &format!(r#"{{"remove": [{name}]}}"#)),
+        10 => batch(&format!("pexpire {either}:k 55"), 0).intents(),
+        11 => batch(&format!("del {either}:k"), 0).intents(),
+        _ => {
+            regions.deliver(1 - place, place, usize::MAX);
+            return;
+        }
+    };
+    regions.write(place, ms, &intents);
+}
+
+/// The replies, and the tags for `WATCH`. `None` if a read fails.
+fn run(
+    seat: &Seat,
+    read: &dyn Read,
+    ms: u64,
+    loads_keys: bool,
+    line: &str,
+) -> Option<(Vec<Reply>, Vec<u64>)> {
+    let (loading, commands) = (batch("hkeys m:k, smembers s:k", 0), batch(line, ms));
+    let space = Space::stored(read, seat.region().catalog());
+    let result = space.draft(&commands.scope, at(ms).millis(), |mut draft| {
+        if loads_keys {
+            for call in &loading.calls {
+                draft.run(call)?;
+            }
+        }
+        let mut replies = Vec::<Reply>::new();
+        for call in &commands.calls {
+            replies.push(draft.run(call)?);
+        }
+        let tags: Vec<u64> = draft.seen().iter().map(|key| key.tag).collect();
+        Ok((replies, tags))
+    });
+    result.ok()
+}
+
+/// Like a node's meter, adds up all records except those of uncached scans.
+struct Budget<'a> {
+    read: &'a dyn Read,
+    limit_bytes: usize,
+    kept_bytes: AtomicUsize,
+}
+
+impl Read for Budget<'_> {
+    fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
+        let value: Option<Bytes> = self.read.get(family, key)?;
+        self.keep_memory(2 * (key.len() + value.as_ref().map_or(0, Bytes::len)))?;
+        Ok(value)
+    }
+
+    fn reserve_memory(&self, bytes: usize) -> Result<(), EngineError> {
+        if self.kept_bytes.load(Ordering::Relaxed) + bytes > self.limit_bytes {
+            return Err(EngineError::OverBudget);
+        }
+        Ok(())
+    }
+
+    fn keep_memory(&self, bytes: usize) -> Result<(), EngineError> {
+        self.kept_bytes.fetch_add(bytes, Ordering::Relaxed);
+        self.reserve_memory(0)
+    }
+
+    fn scan(
+        &self,
+        family: Family,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        direction: Direction,
+        visit: &mut Visit<'_>,
+    ) -> Result<(), EngineError> {
+        let mut bytes = 0_usize;
+        self.read
+            .scan(family, from, to, direction, &mut |key, value| {
+                bytes += 2 * (key.len() + value.len());
+                visit(key, value)
+            })?;
+        self.keep_memory(bytes)
+    }
+
+    fn scan_uncached(
+        &self,
+        family: Family,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        visit: &mut Visit<'_>,
+    ) -> Result<(), EngineError> {
+        self.read.scan_uncached(family, from, to, visit)
+    }
+}
