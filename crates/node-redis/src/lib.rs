@@ -60,7 +60,6 @@ use atoll_core::types::mixed::Scope;
 use atoll_node_access::Door;
 use atoll_node_data::Data;
 use atoll_node_host::surroundings::Listener;
-use atoll_node_host::when_woken::when_woken;
 
 use self::connection::Connection;
 pub use self::lua::PROGRAM;
@@ -176,9 +175,8 @@ impl Redis {
             };
             self.statistics.accepted.add(1);
             let redis = Arc::clone(self);
-            let cancelled = when_woken(killed.child_token().cancelled_owned());
-            self.connections.spawn(async move {
-                let connection = async move {
+            self.connections
+                .spawn(killed.child_token().run_until_cancelled_owned(async move {
                     let admitting = Box::pin(redis.door.admit_or_say(stream, refusals::NEEDS_TLS));
                     if let Ok(Some(guest)) = timeout(HANDSHAKE_WITHIN, admitting).await {
                         let slices = Arc::clone(redis.data.time_slices());
@@ -186,13 +184,7 @@ impl Redis {
                         slices.run(serving).await;
                     }
                     drop(place);
-                };
-                tokio::select! {
-                    biased;
-                    () = cancelled => {}
-                    () = connection => {}
-                }
-            });
+                }));
         }
     }
 }

@@ -5,7 +5,6 @@
 
 mod doorkeeper;
 mod group;
-mod owned_key;
 mod table;
 #[cfg(test)]
 mod tests;

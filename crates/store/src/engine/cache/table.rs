@@ -17,14 +17,13 @@ use twox_hash::XxHash3_128;
 use super::ITEM_BYTES_MAX;
 use super::doorkeeper::Doorkeeper;
 use super::group::{self, Group, Write};
-use super::owned_key::OwnedKey;
 use crate::engine::{Batch, Change, Decoded, Family};
 
 const SHARDS: usize = 16;
 /// An estimate of an item's table entry, reference count and allocator rounding.
 const OVERHEAD_BYTES: usize = 192;
 /// The part of that which stays allocated after the item is removed.
-const ENTRY_BYTES: usize = 152;
+const ENTRY_BYTES: usize = 128;
 /// A commit holds a shard's lock for at most this many writes.
 const RUN_MAX: usize = 128;
 
@@ -271,7 +270,7 @@ impl Commit<'_> {
 }
 
 struct Shard {
-    items: Cache<Name<OwnedKey>, Item, ByMemory>,
+    items: Cache<Name<Box<[u8]>>, Item, ByMemory>,
     /// The most items that the table has held. The library never frees an entry.
     entries: usize,
     /// By family. Only items of the current generation are valid.
@@ -305,7 +304,7 @@ impl Shard {
         let owned = Name {
             family: name.family,
             is_group: name.is_group,
-            key: OwnedKey::new(name.key),
+            key: Box::<[u8]>::from(name.key),
         };
         // A soft replacement does not count as a use, so a bulk import cannot displace hot keys.
         if let Err((owned, item)) = self.items.replace(owned, item, true) {
@@ -356,11 +355,9 @@ impl<'a> Name<&'a [u8]> {
     }
 }
 
-impl Equivalent<Name<OwnedKey>> for Name<&[u8]> {
-    fn equivalent(&self, owned: &Name<OwnedKey>) -> bool {
-        self.family == owned.family
-            && self.is_group == owned.is_group
-            && self.key == owned.key.as_bytes()
+impl Equivalent<Name<Box<[u8]>>> for Name<&[u8]> {
+    fn equivalent(&self, owned: &Name<Box<[u8]>>) -> bool {
+        self.family == owned.family && self.is_group == owned.is_group && *self.key == *owned.key
     }
 }
 
@@ -379,14 +376,14 @@ enum Content {
 
 struct ByMemory;
 
-impl Weighter<Name<OwnedKey>, Item> for ByMemory {
-    fn weight(&self, name: &Name<OwnedKey>, item: &Item) -> u64 {
+impl Weighter<Name<Box<[u8]>>, Item> for ByMemory {
+    fn weight(&self, name: &Name<Box<[u8]>>, item: &Item) -> u64 {
         let content_bytes = match &item.content {
             Content::Record(value) => value.as_ref().map_or(0, Bytes::len),
             Content::Group(group) => group.memory_bytes(),
             Content::Decoded(decoded) => decoded.value.len(),
         };
-        (OVERHEAD_BYTES + name.key.as_bytes().len() + content_bytes) as u64
+        (OVERHEAD_BYTES + name.key.len() + content_bytes) as u64
     }
 }
 
