@@ -112,6 +112,15 @@ impl Suspects {
         }
     }
 
+    /// Restarts the period of [`Suspects::failing_for`] for every range.
+    pub fn forget_failures(&self) {
+        let mut queue = self.queue();
+        let Queue { current, waiting } = &mut *queue;
+        for one in current.iter_mut().chain(waiting) {
+            one.failing_since = None;
+        }
+    }
+
     pub fn is_empty(&self) -> bool {
         self.queue().all().next().is_none()
     }

@@ -247,6 +247,13 @@ impl Comparing {
             };
             match Box::pin(self.compare_chunk(range.from.clone(), peer.as_deref_mut())).await {
                 Ok((to, pause)) => {
+                    // Without a peer, only checksums were checked. The mismatch may have been with a former leader.
+                    if peer.is_none() {
+                        self.raft.published.suspects.add(Range {
+                            from: range.from.clone(),
+                            to: to.clone(),
+                        });
+                    }
                     // A chunk that still differs has been queued again.
                     self.mismatches.finish(to);
                     tokio::time::sleep(pause).await;
@@ -497,12 +504,39 @@ mod tests {
         let comparing = Comparing::new(&eu.host, &eu.raft, &eu.board, &eu.members, &eu.rollback);
         let suspects: &Suspects = &eu.raft.published.suspects;
         eu.peer_reports(ME, 100);
-        eu.rollback.compare_with_the_past();
         suspects.add(Range::below(Vec::new()));
         let range: Range = suspects.next().await;
         assert!(Box::pin(comparing.work_on(range.clone())).await.is_err());
-        assert_eq!(suspects.current(), Some(range));
+        assert_eq!(suspects.current(), Some(range.clone()));
         assert_eq!(suspects.failing_for(Duration::ZERO, Duration::MAX), 1);
+
+        // The time that a node needs to recover does not count towards an alarm.
+        eu.rollback.compare_with_the_past();
+        assert!(Box::pin(comparing.work_on(range.clone())).await.is_err());
+        assert_eq!(suspects.current(), Some(range));
+        assert_eq!(suspects.failing_for(Duration::ZERO, Duration::MAX), 0);
+    }
+
+    #[tokio::test]
+    async fn constant_reports_do_not_hold_up_an_open_difference() {
+        let eu = Fixture::new().await;
+        let comparing = Comparing::new(&eu.host, &eu.raft, &eu.board, &eu.members, &eu.rollback);
+        let suspects: &Suspects = &eu.raft.published.suspects;
+        let (repaired, busy) = (Bytes::from_static(b"a"), Bytes::from_static(b"b"));
+        comparing
+            .found()
+            .open
+            .insert(repaired, Difference::default());
+        let driver = tokio::spawn(judging::drive(Arc::clone(&comparing)));
+        for _ in 0..1000 {
+            if comparing.found().open.is_empty() {
+                break;
+            }
+            suspects.add(Range::of(&busy));
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+        driver.abort();
+        assert!(comparing.found().open.is_empty());
     }
 
     #[tokio::test]
@@ -549,6 +583,11 @@ mod tests {
         suspects.finish(suspects.current().unwrap().to);
         eu.raft.engine.commit(&remove).unwrap();
         Box::pin(comparing.recheck(None)).await;
+        // Valid checksums do not show that the nodes are equal.
+        comparing.confirm_round(REST);
+        assert_eq!(comparing.found().round_began, Duration::ZERO);
+        let range: Range = suspects.current().unwrap();
+        Box::pin(comparing.work_on(range)).await.unwrap();
         comparing.confirm_round(REST);
         assert_eq!(comparing.found().round_began, REST);
     }

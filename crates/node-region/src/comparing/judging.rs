@@ -68,21 +68,22 @@ struct Witness {
 
 pub(crate) async fn drive(inner: Arc<Comparing>) {
     let suspects: &Suspects = &inner.raft.published.suspects;
-    let (mut backoff, mut progressed) = (PAUSE_MIN, Duration::ZERO);
+    let (mut backoff, mut open_due) = (PAUSE_MIN, Duration::ZERO);
     loop {
         let next: Option<Range> = tokio::time::timeout(AGAIN_EVERY, suspects.next())
             .await
             .ok();
         let began: Duration = inner.host.clock.elapsed();
-        // A range that keeps failing must not hold up the open differences.
-        if next.is_none() || (backoff > PAUSE_MIN && began >= progressed + AGAIN_EVERY) {
+        // Ranges that keep failing, or keep being reported, must not hold up the open differences.
+        if next.is_none() || began >= open_due {
             inner.suspect_open();
+            open_due = began + AGAIN_EVERY;
         }
         let Some(range) = next else {
             continue;
         };
         match Box::pin(inner.work_on(range)).await {
-            Ok(()) => (backoff, progressed) = (PAUSE_MIN, inner.host.clock.elapsed()),
+            Ok(()) => backoff = PAUSE_MIN,
             Err(why) => {
                 // A node that is recovering or retired reports that state instead.
                 if inner.can_compare() {
@@ -121,7 +122,13 @@ impl Comparing {
             Box::pin(self.judge(range)).await.map(|judged| judged.to)
         };
         let suspects: &Suspects = &self.raft.published.suspects;
-        let to: Bytes = reached.inspect_err(|_| suspects.postpone(self.host.clock.elapsed()))?;
+        let to: Bytes = reached.inspect_err(|_| {
+            suspects.postpone(self.host.clock.elapsed());
+            // Otherwise a long election or recovery would end with a false alarm.
+            if !self.raft.group.leads() || !self.can_compare() {
+                suspects.forget_failures();
+            }
+        })?;
         suspects.finish(to);
         Ok(())
     }
