@@ -69,7 +69,7 @@ impl<'a> TypedKey<'a> {
         needs_all: bool,
     ) -> Outcome<TypedKey<'a>> {
         let kind = kind_of(lens.spec)?;
-        let (source, slot) = Source::open(space, lens, root, effort, now_ms, needs_all)?;
+        let (mut source, slot) = Source::open(space, lens, root, effort, now_ms, needs_all)?;
         let expires = slot.expires().map(|expires| expires.at);
         let mut fingerprint = view::fingerprint(&[(Path::root(), slot.clone())]);
         let mut string = None::<Bytes>;
@@ -78,7 +78,7 @@ impl<'a> TypedKey<'a> {
             Box::<Members>::default()
         } else if lens.level < Level::ALLOWANCES {
             Box::new(Rendered::read(&source, kind, slot, &mut fingerprint)?)
-        } else if source.is_streamed {
+        } else if source.choose_streaming()? {
             Box::new(Streamed::read(&source, &mut fingerprint)?)
         } else {
             Box::new(Members::read(&source, &mut fingerprint)?)

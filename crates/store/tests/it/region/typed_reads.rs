@@ -23,6 +23,12 @@ use super::regions::Regions;
 const STRINGS: &str = r#""1" "1\uf77f" "\uf77f1" "1.0" "0" "true" "[1]" "é" "\uf7c3\uf7a9" "\uf7ff" "" "\"1\"" "LONG" "LONGer""#;
 const OTHERS: &str = "1 1.0 0 0.0 -0.0 1.5 true [1] [1.0]";
 const NAMES: &str = r#"1 1.0 0 0.0 -0.0 1.5 true [1] [1.0] é  "1" LONG LONGer LONGest absent"#;
+/// Makes a draft load both keys.
+const LOAD: &str = "hkeys m:k, smembers s:k, exists s:pad";
+/// Does so much work that a draft streams even small keys. Needs [`pad`].
+const STREAM: &str = "srandmember s:pad -1000";
+/// Leaves the choice to the size of the key.
+const BY_SIZE: &str = "exists s:pad";
 
 #[test]
 fn streamed_reads_equal_those_of_the_whole_key() {
@@ -34,6 +40,7 @@ fn streamed_reads_equal_those_of_the_whole_key() {
     for seed in 0..u64::from(atoll_dice::cases(40).max(20)) {
         let mut dice = Dice::new(seed);
         let mut regions = Regions::announced(2);
+        pad(&mut regions);
         // Only level 1 stores several spellings of a number.
         for element in OTHERS.split(' ') {
             if dice.one_in(2) {
@@ -57,9 +64,11 @@ fn streamed_reads_equal_those_of_the_whole_key() {
             let (place, ms) = (dice.index(2), 10 * step);
             play(&mut regions, place, ms, &mut dice);
             let seat: &Seat = &regions.seats[place];
-            let expected = run(seat, &**seat.engine(), ms, true, &line).unwrap();
-            let streamed = run(seat, &**seat.engine(), ms, false, &line).unwrap();
-            assert_eq!(streamed, expected, "seed {seed}, step {step}");
+            let expected = run(seat, &**seat.engine(), ms, LOAD, &line).unwrap();
+            for prelude in [STREAM, BY_SIZE] {
+                let found = run(seat, &**seat.engine(), ms, prelude, &line).unwrap();
+                assert_eq!(found, expected, "seed {seed}, step {step}, {prelude}");
+            }
             has_deferred |= has_slices(seat);
         }
     }
@@ -69,6 +78,7 @@ fn streamed_reads_equal_those_of_the_whole_key() {
 #[test]
 fn short_replies_need_less_memory_than_the_key() {
     let mut regions = regions_with(1, Level::NEWEST, UpdateDelete::UpdateWins);
+    pad(&mut regions);
     for start in (0..8000_u32).step_by(1000) {
         let names = Vec::from_iter((start..start + 1000).map(|n| format!(r#""{n:01000}""#)));
         let set: Action = ops(&format!(r#"{{"add": [1, "1", {}]}}"#, names.join(",")));
@@ -85,7 +95,7 @@ fn short_replies_need_less_memory_than_the_key() {
             limit_bytes: limit_mib << 20,
             kept_bytes: AtomicUsize::new(0),
         };
-        run(seat, &read, 2, false, line).map(|(replies, _)| replies)
+        run(seat, &read, 2, STREAM, line).map(|(replies, _)| replies)
     };
     assert_eq!(
         within(4, "hlen m:k, scard s:k"),
@@ -104,12 +114,52 @@ fn short_replies_need_less_memory_than_the_key() {
             "sscan s:k 0 count 7000, srandmember s:k 20, hscan m:k 0 count 7000",
         ),
     ] {
-        let (expected, _) = run(seat, &**seat.engine(), 2, true, line).unwrap();
+        let (expected, _) = run(seat, &**seat.engine(), 2, LOAD, line).unwrap();
         assert!(within(limit_mib, line) == Some(expected), "{line}");
     }
     for line in ["hgetall m:k", "smembers s:k", "scard s:k, smembers s:k"] {
         assert!(within(14, line).is_none(), "{line}");
     }
+    let line = "hlen m:k, scard s:k";
+    assert!(kept_bytes(seat, BY_SIZE, line) < kept_bytes(seat, LOAD, line) / 4);
+    assert_eq!(
+        run(seat, &**seat.engine(), 2, BY_SIZE, line),
+        run(seat, &**seat.engine(), 2, LOAD, line)
+    );
+}
+
+#[test]
+fn small_keys_and_repeated_fields_are_read_once() {
+    let mut regions = regions_with(1, Level::NEWEST, UpdateDelete::UpdateWins);
+    pad(&mut regions);
+    let map: Action = ops(r#"{"put": {"a": 1}, "increment": {"b": 1}}"#);
+    regions.write(0, 1, &[intent("m", "k", map)]);
+    let seat: &Seat = &regions.seats[0];
+    assert_eq!(
+        kept_bytes(seat, BY_SIZE, "hmget m:k a b c, hscan m:k 0"),
+        kept_bytes(seat, BY_SIZE, "hgetall m:k")
+    );
+    // So many lookups list all names.
+    let absent: String = Vec::from_iter((0..600_u32).map(|n| n.to_string())).join(" ");
+    assert_eq!(
+        kept_bytes(seat, STREAM, &format!("hmget m:k {absent} a b a b")),
+        kept_bytes(seat, STREAM, &format!("hmget m:k {absent} a b"))
+    );
+}
+
+fn pad(regions: &mut Regions) {
+    let add: Action = ops(&format!(r#"{{"add": ["{}"]}}"#, "p".repeat(1000)));
+    regions.write(0, 1, &[intent("s", "pad", add)]);
+}
+
+fn kept_bytes(seat: &Seat, prelude: &str, line: &str) -> usize {
+    let read = Budget {
+        read: &**seat.engine(),
+        limit_bytes: usize::MAX,
+        kept_bytes: AtomicUsize::new(0),
+    };
+    assert!(run(seat, &read, 2, prelude, line).is_some(), "{line}");
+    read.kept_bytes.into_inner()
 }
 
 fn lengthen(text: &str) -> String {
@@ -154,16 +204,14 @@ fn run(
     seat: &Seat,
     read: &dyn Read,
     ms: u64,
-    loads_keys: bool,
+    prelude: &str,
     line: &str,
 ) -> Option<(Vec<Reply>, Vec<u64>)> {
-    let (loading, commands) = (batch("hkeys m:k, smembers s:k", 0), batch(line, ms));
+    let (first, commands) = (batch(prelude, 0), batch(line, ms));
     let space = Space::stored(read, seat.region().catalog());
     let result = space.draft(&commands.scope, at(ms).millis(), |mut draft| {
-        if loads_keys {
-            for call in &loading.calls {
-                draft.run(call)?;
-            }
+        for call in &first.calls {
+            draft.run(call)?;
         }
         let mut replies = Vec::<Reply>::new();
         for call in &commands.calls {

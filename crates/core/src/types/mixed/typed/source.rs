@@ -1,16 +1,20 @@
 //! Reads the slots of a typed key as Redis sees them: without siblings, and without an outlived part.
 
+use std::cell::Cell;
 use std::rc::Rc;
 
 use bytes::Bytes;
 use serde_json::Value as Json;
 
 use crate::lifetime::Outlived;
-use crate::state::SlotName;
+use crate::state::{SlotName, SlotPage};
 use crate::types::mixed::effort::Effort;
 use crate::types::mixed::{Keyspace, Outcome, names};
 use crate::view::{self, Answer, Lens};
 use crate::{CollectionSpec, Content, Path, Policy, Slot, UpdateDelete, types};
+
+/// After this much work, a draft streams even small keys, so that they do not add up.
+const LOADED_WORK_MAX: usize = 2 << 20;
 
 pub(super) struct Source<'a> {
     pub(super) space: &'a dyn Keyspace,
@@ -18,6 +22,8 @@ pub(super) struct Source<'a> {
     pub(super) effort: Rc<Effort>,
     /// Whether a pass over the key reserves no lasting memory. Never set in apply.
     pub(super) is_streamed: bool,
+    /// Read ahead for the first pass over the key.
+    first_page: Cell<Option<SlotPage>>,
     declared: Lens<'a>,
     spec: CollectionSpec,
     outlived: Option<Outlived>,
@@ -46,12 +52,23 @@ impl<'a> Source<'a> {
             root,
             effort: Rc::clone(effort),
             is_streamed: space.keeps_values() && !needs_all,
+            first_page: Cell::new(None),
             declared,
             spec,
             outlived: slot.outlived(now_ms),
         };
         let slot = source.visible(&Path::root(), slot);
         Ok((source, slot))
+    }
+
+    /// Whether to stream a Set or Map. A key of one page is faster to load, which uses the caches and needs no lookups.
+    pub(super) fn choose_streaming(&mut self) -> Outcome<bool> {
+        if self.is_streamed && self.effort.spent() < LOADED_WORK_MAX {
+            let page: SlotPage = self.space.page_below(&self.root, &Path::root())?;
+            self.is_streamed = page.next.is_some();
+            self.first_page.set(Some(page));
+        }
+        Ok(self.is_streamed)
     }
 
     pub(super) fn lens(&self) -> Lens<'_> {
@@ -72,12 +89,24 @@ impl<'a> Source<'a> {
         parent: &Path,
         visit: &mut dyn FnMut(Path, Slot),
     ) -> Outcome<()> {
-        self.space
-            .each_below(&self.root.at(parent.clone()), &mut |path, slot| {
-                let slot = self.visible(&path, slot);
-                visit(path, slot);
-            })?;
-        Ok(())
+        let at: SlotName = self.root.at(parent.clone());
+        let mut show = |path: Path, slot: Slot| {
+            let slot: Slot = self.visible(&path, slot);
+            visit(path, slot);
+        };
+        let Some(mut page) = self.first_page.take().filter(|_| parent.is_root()) else {
+            self.space.each_below(&at, &mut show)?;
+            return Ok(());
+        };
+        loop {
+            for (path, slot) in page.slots {
+                show(path, slot);
+            }
+            let Some(after) = page.next else {
+                return Ok(());
+            };
+            page = self.space.page_below(&at, &after)?;
+        }
     }
 
     /// Like [`Source::each_below`], for a caller that [reserves](Source::reserve) what it keeps.

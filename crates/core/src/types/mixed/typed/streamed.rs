@@ -183,19 +183,21 @@ impl Listing for Streamed {
         let row = Bytes::from([&index::spread(id).to_be_bytes()[..], &id[..]].concat());
         // The id of a long name has only its beginning.
         let is_long: bool = element::is_long(id);
-        if looked_up.len() > LOOKUPS_MAX + self.length / 4
+        let found: Option<Element> = if looked_up.len() > LOOKUPS_MAX + self.length / 4
             || (is_long && !self.cover(source, &row)?)
         {
-            return self.all(source)?.element(source, id);
-        }
-        let name: Option<Bytes> = if is_long {
-            self.window.borrow().names.get(&row).cloned()
+            let listed: Option<Element> = self.all(source)?.element(source, id)?;
+            // Only a field needs a read, whose slot can be much larger than the value that counts as work.
+            if listed.is_none() || !is_map(source) {
+                return Ok(listed);
+            }
+            listed
+        } else if !is_long {
+            self.look_up(source, id.clone())?
+        } else if let Some(name) = self.window.borrow().names.get(&row) {
+            self.look_up(source, name.clone())?
         } else {
-            Some(id.clone())
-        };
-        let found: Option<Element> = match name {
-            Some(name) => self.look_up(source, name)?,
-            None => None,
+            None
         };
         let bytes: usize = found
             .as_ref()
