@@ -228,7 +228,7 @@ impl Verdict {
         }
         match self.different {
             0 if self.stored_error.is_some() => {
-                text.push_str(&format!("? Verification of {regions} is incomplete"))
+                text.push_str(&format!("? Verification of {regions} is incomplete"));
             }
             0 => text.push_str(&format!(
                 "✓ {regions} are equal at log positions {}",
