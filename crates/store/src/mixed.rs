@@ -240,10 +240,18 @@ impl Keyspace for Space<'_> {
     }
 
     fn page_below(&self, root: &SlotName, after: &Path) -> Outcome<SlotPage> {
-        match self.survivors(root, after)? {
-            Some(page) => Ok(page),
-            None => self.through_transaction(|tx| tx.page_below(root, Some(after))),
+        if let Some(page) = self.survivors(root, after)? {
+            return Ok(page);
         }
+        // Only a scan that includes the root fills the record cache.
+        if matches!(self.state, State::Stored(_)) && *after == root.path {
+            let page: SlotPage = self.through_transaction(|tx| tx.page_below(root, None))?;
+            // The root alone can fill a page.
+            if page.next.as_ref() != Some(after) {
+                return Ok(page);
+            }
+        }
+        self.through_transaction(|tx| tx.page_below(root, Some(after)))
     }
 
     fn bulk_deletes_min(&self) -> usize {
