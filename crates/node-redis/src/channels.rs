@@ -87,6 +87,8 @@ pub(crate) struct Channels {
     holding: Mutex<Holding>,
     /// By their clients' ids.
     listeners: Mutex<BTreeMap<Topic, BTreeMap<usize, Listener>>>,
+    /// By their clients' ids. A client can still hold unread messages after its last subscription has ended.
+    pub(crate) inboxes: Mutex<BTreeMap<usize, Arc<Inbox>>>,
     census: Mutex<Census>,
     pub(crate) has_held: Notify,
     /// Keeps two large messages from claiming the same free capacity.
@@ -119,6 +121,7 @@ impl Channels {
         Channels {
             holding: Mutex::default(),
             listeners: Mutex::default(),
+            inboxes: Mutex::default(),
             census: Mutex::default(),
             has_held: Notify::new(),
             large_turn: Semaphore::new(1),
@@ -184,7 +187,7 @@ impl Channels {
             if !data.memory().is_over_limit(Unread, HEADROOM_BYTES) {
                 return;
             }
-            let dropped: u64 = disconnect_slowest(&locked(&self.listeners), Inbox::lag_bytes);
+            let dropped: u64 = self.disconnect_slowest(Inbox::lag_bytes);
             if dropped == 0 {
                 return;
             }
@@ -227,7 +230,7 @@ impl Channels {
             message.payload = self.shared.track(memory.attach(message.payload));
             let limit = data.memory().capacity(Pool::Clients).max(BACKLOG_BYTES);
             if self.shared.bytes() > limit {
-                dropped += disconnect_slowest(&all, |inbox| inbox.shared.bytes());
+                dropped += self.disconnect_slowest(|inbox| inbox.shared.bytes());
             }
             // Their sockets release the memory a little later.
             has_room = self.shared.bytes() <= limit.saturating_mul(2);
@@ -249,22 +252,16 @@ impl Channels {
         }
         data.metrics().ephemeral("dropped", dropped);
     }
-}
 
-/// Returns the number of dropped messages.
-fn disconnect_slowest(
-    all: &BTreeMap<Topic, BTreeMap<usize, Listener>>,
-    bytes_of: fn(&Inbox) -> usize,
-) -> u64 {
-    let inboxes = || {
-        all.values()
-            .flat_map(BTreeMap::values)
-            .map(|one| &*one.inbox)
-    };
-    let most = inboxes().map(bytes_of).max().unwrap_or(0);
-    inboxes()
-        .filter(|inbox| bytes_of(inbox) > most / 2)
-        .fold(0, |dropped, inbox| dropped + inbox.close())
+    /// Returns the number of dropped messages.
+    fn disconnect_slowest(&self, bytes_of: fn(&Inbox) -> usize) -> u64 {
+        let all = locked(&self.inboxes);
+        let inboxes = || all.values().map(|inbox| &**inbox);
+        let most: usize = inboxes().map(bytes_of).max().unwrap_or(0);
+        inboxes()
+            .filter(|inbox| bytes_of(inbox) > most / 2)
+            .fold(0, |dropped, inbox| dropped + inbox.close())
+    }
 }
 
 /// The topics that get the messages of a channel.

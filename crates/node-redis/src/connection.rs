@@ -70,7 +70,10 @@ impl Connection {
         if let Err(Refused::Error(last_words)) = connection.converse(ended).await {
             connection.say(&redis.options.error_reply(last_words));
         }
-        connection.subscriptions = None;
+        connection.end_subscriptions();
+        if connection.socket.has_gap {
+            let _closed: Refused = connection.cut_off();
+        }
         connection.socket.close().await;
     }
 
@@ -99,7 +102,7 @@ impl Connection {
                 tokio::task::yield_now().await;
                 continue;
             }
-            let is_subscribed = self.subscriptions.is_some();
+            let is_subscribed = self.subscriptions.as_ref().is_some_and(|own| own.bytes > 0);
             tokio::select! {
                 biased;
                 _ = &mut ended => return Ok(()),
@@ -287,7 +290,7 @@ impl Connection {
             reply.as_deref().ok(),
         );
         self.socket.output.tail.extend_from_slice(&reply?);
-        if self.socket.is_full() {
+        if self.socket.is_full() || self.socket.unsent.is_evicted() {
             self.count_memory()?;
             self.socket.send().await?;
         }
@@ -305,7 +308,8 @@ impl Connection {
                 return Err(Refused::Close);
             }
             ("reset", _) => {
-                (self.transaction, self.subscriptions) = Default::default();
+                self.transaction = Transaction::default();
+                self.end_subscriptions();
                 self.client.reset()
             }
             ("exec", _) => return self.execute().await,

@@ -4,11 +4,12 @@ use std::future::poll_fn;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::task::{Context, Poll};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::{Buf as _, BytesMut};
+use futures_util::task::AtomicWaker;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 use tokio::time::timeout;
 use tokio_util::io::poll_read_buf;
@@ -38,8 +39,34 @@ pub(crate) struct Socket {
     linger: Duration,
     pub(crate) input: BytesMut,
     pub(crate) output: Output,
-    /// What was left of `output` after the last attempt to send it.
-    pub(crate) unsent_bytes: Arc<AtomicUsize>,
+    pub(crate) unsent: Arc<Unsent>,
+    /// Whether output was discarded. Nothing may follow the gap.
+    pub(crate) has_gap: bool,
+}
+
+/// Lets other tasks measure and evict the output that a client has not accepted.
+#[derive(Default)]
+pub(crate) struct Unsent {
+    bytes: AtomicUsize,
+    is_evicted: AtomicBool,
+    sender: AtomicWaker,
+}
+
+impl Unsent {
+    /// What was left after the last attempt to send.
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes.load(Ordering::Relaxed)
+    }
+
+    /// From now on, the socket discards its output and fails instead of waiting for the client to read.
+    pub(crate) fn evict(&self) {
+        self.is_evicted.store(true, Ordering::Release);
+        self.sender.wake();
+    }
+
+    pub(crate) fn is_evicted(&self) -> bool {
+        self.is_evicted.load(Ordering::Acquire)
+    }
 }
 
 impl Socket {
@@ -50,7 +77,8 @@ impl Socket {
             linger: LINGER,
             input: BytesMut::new(),
             output: Output::default(),
-            unsent_bytes: Arc::default(),
+            unsent: Arc::default(),
+            has_gap: false,
         }
     }
 
@@ -86,10 +114,7 @@ impl Socket {
     /// Waits until no more than so many bytes are left to send.
     async fn send_down_to(&mut self, left: usize) -> io::Result<()> {
         while self.output.remaining() > left {
-            some_bytes(
-                &self.traffic.output_bytes,
-                timeout(STALLED_AFTER, self.stream.write_buf(&mut self.output)).await?,
-            )?;
+            timeout(STALLED_AFTER, poll_fn(|context| self.poll_write(context))).await??;
         }
         Ok(())
     }
@@ -107,6 +132,7 @@ impl Socket {
 
     pub(crate) async fn close(&mut self) {
         if self.send_down_to(0).await.is_ok() {
+            self.unsent.bytes.store(0, Ordering::Relaxed);
             let lingering = async {
                 self.stream.shutdown().await?;
                 tokio::io::copy(&mut self.stream, &mut tokio::io::sink()).await
@@ -116,20 +142,32 @@ impl Socket {
     }
 
     fn poll_send(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        while self.output.has_remaining() {
-            // For one buffer, `send` is cheaper than `writev`, which passes through the kernel's file layer.
-            let stream = Pin::new(&mut self.stream);
-            let Poll::Ready(sent) = stream.poll_write(context, self.output.chunk())? else {
-                self.unsent_bytes
-                    .store(self.output.remaining(), Ordering::Relaxed);
-                return Poll::Pending;
-            };
-            some_bytes(&self.traffic.output_bytes, Ok(sent))?;
-            self.output.advance(sent);
+        while self.output.has_remaining() || self.has_gap {
+            ready!(self.poll_write(context))?;
         }
-        self.unsent_bytes.store(0, Ordering::Relaxed);
+        self.unsent.bytes.store(0, Ordering::Relaxed);
         shrink(&mut self.output.tail);
         Pin::new(&mut self.stream).poll_flush(context)
+    }
+
+    fn poll_write(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if !self.has_gap {
+            // For one buffer, `send` is cheaper than `writev`, which passes through the kernel's file layer.
+            let stream = Pin::new(&mut self.stream);
+            if let Poll::Ready(sent) = stream.poll_write(context, self.output.chunk())? {
+                self.output.advance(sent);
+                return Poll::Ready(some_bytes(&self.traffic.output_bytes, Ok(sent)));
+            }
+            self.unsent
+                .bytes
+                .store(self.output.remaining(), Ordering::Relaxed);
+            self.unsent.sender.register(context.waker());
+            if !self.unsent.is_evicted() {
+                return Poll::Pending;
+            }
+        }
+        (self.output, self.has_gap) = (Output::default(), true);
+        Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()))
     }
 }
 
@@ -149,7 +187,22 @@ fn shrink(buffer: &mut BytesMut) {
 
 #[cfg(test)]
 mod tests {
+    use tokio::io::AsyncReadExt as _;
+
     use super::*;
+
+    #[tokio::test]
+    async fn an_evicted_socket_frees_its_output_and_sends_nothing_after_the_gap() {
+        let (stream, mut client) = tokio::io::duplex(1);
+        let mut socket = Socket::new(stream, Arc::default());
+        socket.output.tail.extend_from_slice(b"ab");
+        socket.unsent.evict();
+        assert!(socket.send().await.is_err());
+        assert_eq!(socket.output.remaining(), 0);
+        assert_eq!(client.read_u8().await.unwrap(), b'a');
+        socket.output.tail.extend_from_slice(b"c");
+        assert!(socket.send().await.is_err());
+    }
 
     #[test]
     fn the_start_of_the_next_command_does_not_keep_a_large_buffer() {

@@ -9,12 +9,12 @@ use atoll_core::permission::Verb;
 use atoll_core::types::mixed::{Call, Protocol, Reply, Scope, glob, names};
 use atoll_core::{Dot, VersionVector};
 
-use crate::Redis;
 use crate::channels::{Audience, Inbox, Listener, Message, Topic};
 use crate::client::Client;
 use crate::connection::Connection;
 use crate::refusals::{self, Answer, lower};
 use crate::socket::Socket;
+use crate::{Redis, locked};
 
 const NAME_BYTES_MAX: usize = 1024;
 const PAYLOAD_BYTES_MAX: usize = 8 << 20;
@@ -33,14 +33,13 @@ pub(crate) struct Subscriptions {
 
 impl Subscriptions {
     fn new(client: &Client, socket: &Socket) -> Box<Subscriptions> {
+        let inbox = Arc::new(Inbox::new(client.data.memory(), Arc::clone(&socket.unsent)));
+        locked(&client.redis.channels.inboxes).insert(client.id, Arc::clone(&inbox));
         Box::new(Subscriptions {
             redis: Arc::clone(&client.redis),
             id: client.id,
             topics: BTreeSet::new(),
-            inbox: Arc::new(Inbox::new(
-                client.data.memory(),
-                Arc::clone(&socket.unsent_bytes),
-            )),
+            inbox,
             bytes: 0,
         })
     }
@@ -71,21 +70,33 @@ impl Subscriptions {
         }
         self.topics.len()
     }
+
+    fn clear(&mut self) {
+        let channels = &self.redis.channels;
+        for topic in std::mem::take(&mut self.topics) {
+            channels.remove(&topic, self.id);
+        }
+        self.bytes = 0;
+        drop(self.inbox.take());
+        channels.census().report_changes(&self.redis.data);
+    }
 }
 
 impl Drop for Subscriptions {
     fn drop(&mut self) {
-        self.topics
-            .iter()
-            .for_each(|topic| self.redis.channels.remove(topic, self.id));
-        self.redis
-            .channels
-            .census()
-            .report_changes(&self.redis.data);
+        self.clear();
+        locked(&self.redis.channels.inboxes).remove(&self.id);
     }
 }
 
 impl Connection {
+    /// Keeps the inbox, through which the messages that remain in the socket can be evicted.
+    pub(crate) fn end_subscriptions(&mut self) {
+        if let Some(own) = &mut self.subscriptions {
+            own.clear();
+        }
+    }
+
     /// RESP2 cannot tell answers from messages.
     pub(crate) fn only_listens(&self) -> bool {
         self.client.protocol == Protocol::Resp2

@@ -1,7 +1,6 @@
 //! The messages that wait for one subscriber. After a dropped message, the subscriber gets no others, and is disconnected.
 
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
 use tokio::sync::Notify;
@@ -12,6 +11,7 @@ use super::Message;
 use super::backlog::Backlog;
 use crate::locked;
 use crate::memory::{Share, UNCOUNTED_BYTES};
+use crate::socket::Unsent;
 
 const BYTES_MAX: usize = 32 << 20;
 
@@ -21,7 +21,7 @@ pub(crate) struct Inbox {
     changed: Notify,
     pub(super) shared: Backlog,
     /// What the socket did not accept. Shared payloads are included.
-    unsent_bytes: Arc<AtomicUsize>,
+    unsent: Arc<Unsent>,
     memory: MemoryBudget,
 }
 
@@ -32,7 +32,7 @@ struct Queue {
 }
 
 impl Inbox {
-    pub(crate) fn new(memory: &MemoryBudget, unsent_bytes: Arc<AtomicUsize>) -> Inbox {
+    pub(crate) fn new(memory: &MemoryBudget, unsent: Arc<Unsent>) -> Inbox {
         let queue = Queue {
             messages: VecDeque::new(),
             bytes: 0,
@@ -42,7 +42,7 @@ impl Inbox {
             queue: Mutex::new(Some(queue)),
             changed: Notify::new(),
             shared: Backlog::default(),
-            unsent_bytes,
+            unsent,
             memory: memory.clone(),
         }
     }
@@ -65,6 +65,7 @@ impl Inbox {
         {
             return 0;
         }
+        self.unsent.evict();
         guard.take().map_or(0, |queue| queue.messages.len() as u64)
     }
 
@@ -74,7 +75,7 @@ impl Inbox {
     }
 
     fn lag_with(&self, queued_bytes: usize) -> usize {
-        let unsent: usize = self.unsent_bytes.load(Ordering::Relaxed);
+        let unsent: usize = self.unsent.bytes();
         let unread: usize = queued_bytes + self.shared.bytes().max(unsent);
         if unread > UNCOUNTED_BYTES || unsent > 0 {
             unread
@@ -86,6 +87,7 @@ impl Inbox {
     /// Disconnects the subscriber. Returns the number of dropped messages, where the socket's backlog counts as one.
     pub(super) fn close(&self) -> u64 {
         let queue = locked(&self.queue).take();
+        self.unsent.evict();
         self.changed.notify_one();
         queue.map_or(0, |queue| 1 + queue.messages.len() as u64)
     }

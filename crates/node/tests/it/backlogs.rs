@@ -38,6 +38,31 @@ async fn the_largest_write_displaces_only_slow_subscribers_whichever_comes_first
     running.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_largest_write_displaces_a_slow_subscriber_that_is_blocked_or_has_unsubscribed() {
+    const MARKER: &str = "*3\r\n$7\r\nmessage\r\n$4\r\nnews\r\n$1\r\nx\r\n";
+    let running: Running = Box::pin(start()).await;
+    let budget: MemoryBudget = running.node().host().memory.clone();
+    let unread = || -> usize { budget.backlog_bytes(Backlog::Unread) };
+    let (mut publisher, mut fast) = (connect(&running).await, subscribe(&running).await);
+    for last in ["BLPOP absent 0", "UNSUBSCRIBE", "RESET", "QUIT"] {
+        let mut slow: TcpStream = connect(&running).await;
+        let first: &[u8] = b"HELLO 3\r\nSUBSCRIBE news\r\nPUBLISH news x\r\n";
+        slow.write_all(first).await.unwrap();
+        expect(&mut fast, MARKER).await;
+        publish_until(&mut publisher, &mut fast, 30_000, |_| unread() > 4 * MIB).await;
+        let pipeline: String = format!("PUBLISH news x\r\n{last}\r\n");
+        slow.write_all(pipeline.as_bytes()).await.unwrap();
+        expect(&mut fast, MARKER).await;
+
+        let _write = budget.reserve_committed(336 * MIB, 10).await;
+        assert!(unread() <= 2 * MIB, "{last}");
+        publish_until(&mut publisher, &mut fast, 30_000, |count| count == 1).await;
+    }
+    drop((publisher, fast));
+    running.stop().await;
+}
+
 async fn start() -> Running {
     let surroundings = Surroundings {
         engine: Some(Arc::new(MemoryEngine::new())),
