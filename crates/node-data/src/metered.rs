@@ -11,7 +11,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use atoll_core::VersionVector;
-use atoll_node_host::memory::{MemoryError, Pool, Reservation};
+use atoll_node_host::memory::{MemoryError, Plan, Pool, Reservation};
 use atoll_store::engine::{Direction, EngineError, Family, Read, Visit};
 use atoll_store::query::{self, Slots};
 use atoll_store::{StoreError, footprint};
@@ -61,7 +61,13 @@ impl Retains {
 
 impl Data {
     fn meter(&self, reservation: Reservation, retains: Retains, may_borrow: bool) -> Meter {
-        Meter::new(reservation, retains, may_borrow, self.0.log_gates.assign())
+        Meter::new(
+            self.memory().plan(),
+            reservation,
+            retains,
+            may_borrow,
+            self.0.log_gates.assign(),
+        )
     }
 
     /// Reserves what a read has loaded, and its rendered form, while the read waits for a later step such as a merge function.
@@ -168,6 +174,7 @@ impl Data {
 }
 
 pub(crate) struct Meter {
+    plan: Plan,
     usage: Mutex<Usage>,
     log_gate: LogGate,
 }
@@ -208,6 +215,7 @@ impl Usage {
 
 impl Meter {
     fn new(
+        plan: &Plan,
         reservation: Reservation,
         retains: Retains,
         may_borrow: bool,
@@ -223,7 +231,11 @@ impl Meter {
             is_counting: false,
             counted_bytes: 0,
         });
-        Meter { usage, log_gate }
+        Meter {
+            plan: *plan,
+            usage,
+            log_gate,
+        }
     }
 
     fn usage(&self) -> MutexGuard<'_, Usage> {
@@ -242,6 +254,16 @@ impl Meter {
             error = with_sufficient_limit(resized.err().unwrap_or(error));
         }
         Some((error, wanted))
+    }
+
+    /// Returns the memory of the discarded key, so that counting does not keep out writes and messages. Large reads still take turns.
+    fn release_discarded(&self) {
+        let mut usage = self.usage();
+        let held_bytes: usize = usage.kept_bytes + usage.retains.bytes(0, usage.total_bytes);
+        let bytes: usize = held_bytes.max(self.plan.pool_bytes(Pool::Reads));
+        if bytes < usage.reservation.bytes() {
+            usage.reservation.try_resize(bytes);
+        }
     }
 
     /// Adds `more_bytes` to the total. `current_bytes` is what the current call has loaded.
@@ -301,9 +323,32 @@ impl Read for Metered<'_> {
     fn count_rejected(&self, count: &mut dyn FnMut(&dyn Read)) {
         let shortage: Option<(MemoryError, usize)> = self.1.usage().shortage;
         if matches!(shortage, Some((MemoryError::NodeTooSmall { .. }, _))) {
+            self.1.release_discarded();
             self.1.usage().is_counting = true;
             count(self);
             self.1.usage().is_counting = false;
+        }
+    }
+
+    fn reject_if_oversized(&self, measure: &dyn Fn(&dyn Read, usize) -> usize) {
+        let plan: &Plan = &self.1.plan;
+        let shortage: Option<(MemoryError, usize)> = self.1.usage().shortage;
+        let Some((MemoryError::Busy, wanted)) = shortage else {
+            return;
+        };
+        // A smaller read is only waiting for its turn.
+        if plan.limit_bytes.is_none() || wanted <= plan.pool_bytes(Pool::Reads) {
+            return;
+        }
+        self.1.release_discarded();
+        let bytes_max: usize = plan.request_bytes_max();
+        let measured_bytes: usize = measure(self.0, bytes_max + STEP_BYTES);
+        let mut usage = self.1.usage();
+        let bytes: usize = (usage.kept_bytes + measured_bytes) / STEP_BYTES * STEP_BYTES;
+        if bytes > bytes_max
+            && let Err(error) = usage.reservation.resize_within_limit(bytes, false)
+        {
+            usage.shortage = Some((error, bytes));
         }
     }
 
@@ -355,7 +400,7 @@ impl Read for Metered<'_> {
 #[cfg(test)]
 mod tests {
     use atoll_core::{CollectionName, Key};
-    use atoll_node_host::memory::{MemoryBudget, Plan};
+    use atoll_node_host::memory::MemoryBudget;
     use atoll_store::engine::MemoryEngine;
     use atoll_store::texts::Reader;
 
@@ -370,7 +415,13 @@ mod tests {
 
     fn meter_of(budget: &MemoryBudget, retains: Retains, may_borrow: bool) -> Meter {
         let reservation: Reservation = budget.empty(Pool::Reads);
-        Meter::new(reservation, retains, may_borrow, LogGate::default())
+        Meter::new(
+            budget.plan(),
+            reservation,
+            retains,
+            may_borrow,
+            LogGate::default(),
+        )
     }
 
     #[test]
@@ -424,6 +475,33 @@ mod tests {
             };
             assert_eq!(shortage(needed_bytes / MIB, read_mib), None);
         }
+    }
+
+    #[test]
+    fn beside_other_work_only_a_read_that_can_fit_is_told_to_retry() {
+        let (engine, budget) = (MemoryEngine::default(), limited(512));
+        let _other: Reservation = budget.charge(Pool::Replication, 10 * MIB);
+        for (read_mib, text) in [(336_usize, "try again"), (337, "at least")] {
+            let meter = meter_of(&budget, Retains::Response, false);
+            let read = Metered(&engine, &meter);
+            assert!(read.reserve_memory(330 * MIB).is_err());
+            read.reject_if_oversized(&|_: &dyn Read, _: usize| read_mib * MIB);
+            let message: String = meter.shortage().unwrap().0.to_string();
+            assert!(message.contains(text), "{message}");
+        }
+    }
+
+    #[test]
+    fn counting_leaves_the_memory_to_other_work() {
+        let (engine, budget) = (MemoryEngine::default(), limited(512));
+        let meter = meter_of(&budget, Retains::Response, false);
+        let read = Metered(&engine, &meter);
+        read.keep_memory(80 * MIB).unwrap();
+        read.reserve_memory(256 * MIB).unwrap();
+        assert!(read.reserve_memory(257 * MIB).is_err());
+        let mut bytes: usize = 0;
+        read.count_rejected(&mut |_: &dyn Read| bytes = budget.reserved_bytes(Pool::Reads));
+        assert_eq!(bytes, 80 * MIB);
     }
 
     #[test]

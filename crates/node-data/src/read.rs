@@ -213,7 +213,9 @@ impl Data {
         let read_all = move |read: &dyn Read| {
             let (mut items, mut bytes) = (Vec::with_capacity(keys.len()), 0);
             for (position, (collection, key)) in keys.iter().enumerate() {
-                let count_rest = || count_keys(read, &catalog, &keys[position..], copies_slots);
+                // A key that fails to load counts itself, but not its copy.
+                let rest = &keys[position + usize::from(!copies_slots)..];
+                let count_rest = || count_keys(read, &catalog, rest, copies_slots);
                 let Some(lens) = catalog.lens(collection) else {
                     continue;
                 };
@@ -224,8 +226,11 @@ impl Data {
                 data.hide_expired(&mut slots);
                 if copies_slots {
                     let copy_bytes = footprint::overhead_bytes(&slots) + query::size_of(&slots);
-                    read.reserve_memory(2 * copy_bytes)
-                        .inspect_err(|_| count_rest())?;
+                    if let Err(error) = read.reserve_memory(2 * copy_bytes) {
+                        drop(slots);
+                        count_rest();
+                        return Err(StoreError::from(error));
+                    }
                     read.keep_memory(copy_bytes)?;
                 }
                 let (item, size) = show(&lens, key, &slots);

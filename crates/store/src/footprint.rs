@@ -44,10 +44,20 @@ struct CurrentKey {
     /// The root of a Document hides its fields.
     has_deleted_root: bool,
     has_live_slot: bool,
-    may_hide_versions: bool,
+    hidden: HiddenVersions,
     /// The objects on the way to the last slot, each with one of its births.
     objects: Vec<(Path, Dot)>,
     last_lineage: Option<Arc<Lineage>>,
+}
+
+/// Whether a Document is copied for rendering.
+#[derive(Default, PartialEq, Eq)]
+enum HiddenVersions {
+    #[default]
+    Absent,
+    Possible,
+    /// Fields arrive before their objects, so the root decides.
+    Undecided,
 }
 
 impl Footprint {
@@ -68,22 +78,49 @@ impl Footprint {
             key.add_field(path, slot);
         }
         key.slots += 1;
-        key.pending_text_bytes += text_bytes(name) + value_text_bytes(data_type, slot);
+        key.versions += slot.siblings.len().max(1);
+        // A response names the field again for each of its siblings.
+        let has_fields: bool = matches!(data_type, DataType::Document | DataType::Map);
+        let names: usize = match slot.siblings.len() {
+            count @ 2.. if has_fields => count + 1,
+            _ => 1,
+        };
+        key.pending_text_bytes += names * text_bytes(name) + value_text_bytes(data_type, slot);
         key.has_deleted_root |=
             data_type == DataType::Document && path.is_root() && slot.is_deleted();
         key.has_live_slot = key.has_live_slot || slot.has_live_sibling() || slot.counter.is_live();
         self.held_bytes += slot_bytes(slot) - shared_bytes + name.len() + record.len();
         let temporary_bytes: usize = if key.has_live_slot && !key.has_deleted_root {
             self.held_bytes += std::mem::take(&mut key.pending_text_bytes);
-            if data_type == DataType::Document && !key.may_hide_versions {
-                key.tree_bytes + key.versions * FIELD_RENDERING_BYTES
+            if data_type == DataType::Document {
+                key.document_rendering_bytes()
             } else {
-                key.tree_bytes + key.slots * rendering_bytes(data_type)
+                key.slots * rendering_bytes(data_type)
             }
         } else {
             key.slots * size_of::<(Path, Slot)>()
         };
         self.rendering_bytes_max = self.rendering_bytes_max.max(temporary_bytes);
+    }
+
+    /// The slots of the next key arrive in reverse order.
+    pub(crate) fn start_reversed(&mut self) {
+        self.key.hidden = HiddenVersions::Undecided;
+    }
+
+    /// Looks for hidden versions once the root of a Document has been added after its `fields`.
+    pub(crate) fn finish_reversed(&mut self, root: &Slot, fields: &[(Path, Slot)]) {
+        let mut forward = CurrentKey::default();
+        forward.add_field(&Path::root(), root);
+        for (path, slot) in fields.iter().rev() {
+            forward.add_field(path, slot);
+        }
+        self.key.hidden = forward.hidden;
+        if !self.key.has_deleted_root {
+            self.rendering_bytes_max = self
+                .rendering_bytes_max
+                .max(self.key.document_rendering_bytes());
+        }
     }
 
     pub(crate) fn bytes(&self) -> usize {
@@ -92,6 +129,14 @@ impl Footprint {
 }
 
 impl CurrentKey {
+    fn document_rendering_bytes(&self) -> usize {
+        let version_bytes: usize = match self.hidden {
+            HiddenVersions::Absent | HiddenVersions::Undecided => FIELD_RENDERING_BYTES,
+            HiddenVersions::Possible => rendering_bytes(DataType::Document),
+        };
+        self.tree_bytes + self.versions * version_bytes
+    }
+
     /// Most fields of a Document have the same lineage, but each record decodes to its own copy. Returns the bytes saved.
     fn share_lineages(&mut self, slot: &mut Slot) -> usize {
         let mut saved_bytes: usize = 0;
@@ -109,14 +154,15 @@ impl CurrentKey {
 
     fn add_field(&mut self, path: &Path, slot: &Slot) {
         let name: &[u8] = path.as_bytes();
-        self.versions += slot.siblings.len().max(1);
         self.tree_bytes += name.len() / 2;
         while self
             .objects
             .pop_if(|(object, _)| !name.starts_with(object.as_bytes()))
             .is_some()
         {}
-        self.may_hide_versions = self.may_hide_versions || !self.shows_all_versions(path, slot);
+        if self.hidden == HiddenVersions::Absent && !self.shows_all_versions(path, slot) {
+            self.hidden = HiddenVersions::Possible;
+        }
         if let Some(mark) = slot
             .siblings
             .iter()
@@ -144,7 +190,8 @@ impl CurrentKey {
             return false;
         }
         let Some((object, birth)) = self.objects.last() else {
-            return path.is_root();
+            // After loading, expiry can hide some versions of the root.
+            return path.is_root() && (slot.siblings.len() < 2 || slot.next_expiry().is_none());
         };
         let below: &[u8] = &path.as_bytes()[object.as_bytes().len()..];
         // Each segment of a path ends with these bytes.
@@ -215,4 +262,56 @@ fn text_bytes(raw: &[u8]) -> usize {
     let controls = raw.iter().filter(|byte| byte.is_ascii_control()).count();
     let invalid: usize = raw.utf8_chunks().map(|chunk| chunk.invalid().len()).sum();
     TEXT_COPIES * raw.len() + 2 * (5 * controls + 3 * invalid)
+}
+
+#[cfg(test)]
+mod tests {
+    use atoll_core::provenance::Provenance;
+    use atoll_core::slot::ConflictMark;
+    use atoll_core::{ReplicaId, Timestamp};
+
+    use super::*;
+
+    /// Without a lineage, these versions may be hidden.
+    fn slot_with(siblings: u64) -> Slot {
+        let version = |replica: u64| Version {
+            dot: Dot::new(ReplicaId(replica), 1),
+            time: Timestamp(1),
+            content: Content::Object,
+            creates: true,
+            provenance: Provenance::default(),
+            conflict: ConflictMark::default(),
+        };
+        Slot {
+            siblings: (1..=siblings).map(version).collect(),
+            ..Slot::default()
+        }
+    }
+
+    #[test]
+    fn concurrent_roots_that_expire_may_be_hidden() {
+        let (key, mut root) = (CurrentKey::default(), slot_with(2));
+        assert!(key.shows_all_versions(&Path::root(), &root));
+        for version in &mut root.siblings {
+            version.provenance.expires = Some(1000 * version.dot.replica.0);
+        }
+        assert!(!key.shows_all_versions(&Path::root(), &root));
+    }
+
+    #[test]
+    fn each_sibling_counts_its_copy_and_its_name_in_both_directions() {
+        let path: Path = Path::root().child(&[b'n'; 1000]);
+        let (mut root, mut field) = (slot_with(1), slot_with(16));
+        let (mut forward, mut backward) = (Footprint::default(), Footprint::default());
+        forward.add(DataType::Document, &Path::root(), &mut root, &[]);
+        forward.add(DataType::Document, &path, &mut field, &[]);
+        assert!(forward.held_bytes > 16 * TEXT_COPIES * 1000);
+        assert!(forward.rendering_bytes_max > 16 * (FIELD_RENDERING_BYTES + size_of::<Version>()));
+
+        backward.start_reversed();
+        backward.add(DataType::Document, &path, &mut field, &[]);
+        backward.add(DataType::Document, &Path::root(), &mut root, &[]);
+        backward.finish_reversed(&root, &[(path, field)]);
+        assert_eq!(backward.bytes(), forward.bytes());
+    }
 }

@@ -148,6 +148,9 @@ pub(crate) fn visible_slots(
     );
     if scanned.is_err() || loaded.is_err() {
         slots = Slots::new();
+        if bytes_max == usize::MAX {
+            recount::reject_if_oversized(read, data_type, &prefix, &Footprint::default());
+        }
         recount::key(read, data_type, collection, key, 0);
     }
     scanned?;
@@ -327,7 +330,7 @@ pub(crate) fn scan_page(
             },
         );
         if let Some(error) = scanned.err().map(StoreError::from).or(failed) {
-            drop(paging);
+            paging.abandon();
             recount::page(read, lens, bounds, &from, &to, direction);
             return Err(error);
         }
@@ -385,6 +388,9 @@ impl Paging<'_> {
             {
                 self.memory
                     .add(self.lens.spec.data_type, &path, &mut slot, value);
+                if path.is_root() && self.lens.spec.data_type == DataType::Document {
+                    self.memory.finish_reversed(&slot, slots);
+                }
                 self.read.reserve_memory(self.memory.bytes())?;
                 slots.push((path, slot));
             } else if !types::is_present(self.lens, slots) {
@@ -410,6 +416,9 @@ impl Paging<'_> {
         self.key_began_at = self.bytes;
         self.bytes += value.len();
         self.memory = self.memory_of_done.for_next_key();
+        if self.bounds.reverse {
+            self.memory.start_reversed();
+        }
         // `bytes_max` bounds the few slots that a listing of names keeps of a plain key.
         if !self.bounds.names_only {
             self.memory
@@ -418,6 +427,19 @@ impl Paging<'_> {
         }
         self.current = Some((key, vec![(path, slot)]));
         Ok(ControlFlow::Continue(()))
+    }
+
+    /// Frees the page after a failure.
+    fn abandon(mut self) {
+        self.done.clear();
+        let current: Option<Key> = self.current.take().map(|(key, _)| key);
+        let data_type: DataType = self.lens.spec.data_type;
+        if let Some(key) = current
+            && (!self.bounds.names_only || !data_type.has_plain_keys())
+        {
+            let prefix = slot_key::key_prefix(&self.lens.spec.name, &key);
+            recount::reject_if_oversized(self.read, data_type, &prefix, &self.memory_of_done);
+        }
     }
 
     fn finish_key(&mut self) {

@@ -1,6 +1,6 @@
 //! Finds the memory that a read needs after it was rejected as too large, so that its error names a limit that suffices.
 //!
-//! Invariant: counting holds one slot at a time, and [does nothing](Read::count_rejected) after any other error.
+//! Invariant: counting holds one slot at a time, and [does nothing](Read::count_rejected) unless the read ran out of memory.
 
 use std::ops::{Bound, ControlFlow};
 
@@ -26,27 +26,55 @@ pub fn key(
     let prefix = slot_key::key_prefix(collection, key);
     let mut memory = Footprint::default();
     read.count_rejected(&mut |counting: &dyn Read| {
-        let Ok(visible) = Visible::of_type(counting, data_type) else {
-            return;
-        };
-        let mut visit = |place: &[u8], record: &[u8]| -> ControlFlow<()> {
-            let (Ok(path), Some(mut slot)) = (
-                slot_key::decode_path(&place[prefix.len()..]),
-                decode(record),
-            ) else {
-                return ControlFlow::Break(());
-            };
-            memory.add(data_type, &path, &mut slot, record);
-            flow(
-                counting
-                    .reserve_memory(other_bytes + memory.bytes())
-                    .is_ok(),
-            )
-        };
-        // The read has failed already, and keeps its first error.
-        let _ = visible.scan_prefix(Family::State, &prefix, Direction::Forward, &mut visit);
+        let announce = |bytes: usize| counting.reserve_memory(other_bytes + bytes).is_ok();
+        add_key(counting, data_type, &prefix, &mut memory, &announce);
     });
     memory.bytes()
+}
+
+/// [Checks](Read::reject_if_oversized) the key that a read failed to load beside the `earlier` ones.
+pub(crate) fn reject_if_oversized(
+    read: &dyn Read,
+    data_type: DataType,
+    prefix: &[u8],
+    earlier: &Footprint,
+) {
+    read.reject_if_oversized(&|unmetered: &dyn Read, bytes_max: usize| {
+        let mut memory: Footprint = earlier.for_next_key();
+        add_key(
+            unmetered,
+            data_type,
+            prefix,
+            &mut memory,
+            &|bytes: usize| bytes <= bytes_max,
+        );
+        memory.bytes()
+    });
+}
+
+/// Adds the slots below `prefix` for as long as the total is accepted.
+fn add_key(
+    read: &dyn Read,
+    data_type: DataType,
+    prefix: &[u8],
+    memory: &mut Footprint,
+    accepts: &dyn Fn(usize) -> bool,
+) {
+    let Ok(visible) = Visible::of_type(read, data_type) else {
+        return;
+    };
+    let mut visit = |place: &[u8], record: &[u8]| -> ControlFlow<()> {
+        let (Ok(path), Some(mut slot)) = (
+            slot_key::decode_path(&place[prefix.len()..]),
+            decode(record),
+        ) else {
+            return ControlFlow::Break(());
+        };
+        memory.add(data_type, &path, &mut slot, record);
+        flow(accepts(memory.bytes()))
+    };
+    // The read has failed already, and keeps its first error.
+    let _ = visible.scan_prefix(Family::State, prefix, Direction::Forward, &mut visit);
 }
 
 /// Announces the most that a page of the records between `from` and `to` can need, whichever keys its filter accepts.

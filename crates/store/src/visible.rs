@@ -92,6 +92,10 @@ impl Read for Visible<'_> {
         self.read.count_rejected(count);
     }
 
+    fn reject_if_oversized(&self, measure: &dyn Fn(&dyn Read, usize) -> usize) {
+        self.read.reject_if_oversized(measure);
+    }
+
     fn keep_memory(&self, bytes: usize) -> Result<(), EngineError> {
         self.read.keep_memory(bytes)
     }

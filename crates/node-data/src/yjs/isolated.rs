@@ -85,16 +85,28 @@ impl Data {
         .encode_to_vec();
         match self.run_isolated(Queue::Texts, PROGRAM, input).await? {
             Ok(output) => Ok(output.into()),
-            Err(limit @ (Stopped::Time | Stopped::Memory)) => Err(Rejection::TooLarge(format!(
-                "cannot load this text on the server: {limit}; read it as a Yjs update instead"
-            ))
-            .into()),
+            Err(limit @ (Stopped::Time | Stopped::Memory)) => {
+                let message: String = describe_limit(&limit, self.memory().plan().limit_bytes);
+                Err(Rejection::TooLarge(message).into())
+            }
             Err(Stopped::Crashed) => Err(DataError::NotMerged),
             Err(Stopped::MemoryInUse | Stopped::Aborted | Stopped::Unavailable(_)) => {
                 Err(DataError::FunctionsBusy)
             }
         }
     }
+}
+
+/// A killed worker does not reveal its need, so the figure is a lower bound.
+fn describe_limit(limit: &Stopped, node_bytes: Option<usize>) -> String {
+    let need: String = match node_bytes {
+        Some(bytes) if *limit == Stopped::Memory => format!(
+            ", and the request needs a node with at least {} MiB of memory",
+            (bytes >> 20) + 1
+        ),
+        _ => String::new(),
+    };
+    format!("cannot load this text on the server: {limit}{need}; read it as a Yjs update instead")
 }
 
 fn run(input: &[u8], _: &mut Callback<'_>) -> Option<Vec<u8>> {
@@ -114,5 +126,17 @@ fn run(input: &[u8], _: &mut Callback<'_>) -> Option<Vec<u8>> {
             Some(reverting.unwrap_or_default().into())
         }
         Task::Decode(()) => Some(vec![u8::from(document::reads(&update))]),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_lack_of_memory_names_a_larger_node() {
+        let node_bytes: Option<usize> = Some(256 << 20);
+        assert!(describe_limit(&Stopped::Memory, node_bytes).contains("at least 257 MiB"));
+        assert!(!describe_limit(&Stopped::Time, node_bytes).contains("MiB"));
     }
 }

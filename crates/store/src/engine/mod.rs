@@ -77,6 +77,10 @@ pub trait Read: Send + Sync {
     /// `count` must keep nothing that it reads.
     fn count_rejected(&self, _count: &mut dyn FnMut(&dyn Read)) {}
 
+    /// If this large read found the memory in use, finds out whether it is too large for the node anyway, so that a retry is futile.
+    /// `measure` returns bytes that the read certainly needs. It must keep nothing, and may stop above the given number of bytes.
+    fn reject_if_oversized(&self, _measure: &dyn Fn(&dyn Read, usize) -> usize) {}
+
     /// Shows the pairs between `from` and `to` to `visit`, in key order or against it, until it breaks.
     ///
     /// `from` is always the lower end, also backward. One scan sees one instant. The slices live only

@@ -98,7 +98,34 @@ fn a_rejected_read_counts_all_that_it_needs() {
         let (fits, needed_bytes) = attempt(10_000);
         assert!(!fits);
         assert!(attempt(needed_bytes).0);
-        assert!(!attempt(needed_bytes / 4 * 3).0);
+        // Counting backward assumes hidden versions, although loading does not.
+        let quarters: usize = if reverse { 2 } else { 3 };
+        assert!(!attempt(needed_bytes / 4 * quarters).0);
+    }
+}
+
+#[test]
+fn a_key_needs_the_same_memory_in_every_read_and_when_measured() {
+    let mut regions = regions_with(1, Level::NEWEST, UpdateDelete::UpdateWins);
+    let fields = Vec::from_iter((0..500_u32).map(|n| format!(r#""f{n}": 1"#))).join(",");
+    regions.write(0, 1, &[intent("d", "k", put(&format!("{{{fields}}}")))]);
+    let (seat, collection) = (&regions.seats[0], name("d"));
+    let lens = seat.region().catalog().lens(&collection).unwrap();
+    let limited = |bytes: usize| Limited::new(&**seat.engine(), bytes);
+    let (large, small) = (limited(usize::MAX), limited(10_000));
+    assert!(is_served(query::slots(&large, &collection, &key("k"))));
+    assert!(!is_served(query::slots(&small, &collection, &key("k"))));
+    let needed_bytes: usize = large.most_bytes.into_inner();
+    assert_eq!(small.measured_bytes.into_inner(), needed_bytes);
+    for reverse in [false, true] {
+        let bounds = PageBounds {
+            reverse,
+            ..bounds(false)
+        };
+        let (exact, small) = (limited(needed_bytes), limited(10_000));
+        assert!(is_served(kinds::page(&exact, &lens, &bounds)));
+        assert!(!is_served(kinds::page(&small, &lens, &bounds)));
+        assert_eq!(small.measured_bytes.into_inner(), needed_bytes);
     }
 }
 
@@ -188,6 +215,7 @@ struct Limited<'a> {
     read: &'a dyn Read,
     limit_bytes: usize,
     most_bytes: AtomicUsize,
+    measured_bytes: AtomicUsize,
 }
 
 impl<'a> Limited<'a> {
@@ -196,6 +224,7 @@ impl<'a> Limited<'a> {
             read,
             limit_bytes,
             most_bytes: AtomicUsize::new(0),
+            measured_bytes: AtomicUsize::new(0),
         }
     }
 }
@@ -211,6 +240,11 @@ impl Read for Limited<'_> {
             return Err(EngineError::OverBudget);
         }
         Ok(())
+    }
+
+    fn reject_if_oversized(&self, measure: &dyn Fn(&dyn Read, usize) -> usize) {
+        self.measured_bytes
+            .store(measure(self.read, usize::MAX), Ordering::Relaxed);
     }
 
     fn count_rejected(&self, count: &mut dyn FnMut(&dyn Read)) {
