@@ -14,7 +14,8 @@ use atoll_core::{DataType, Dot, Path, Slot};
 pub(crate) const PAGE_BYTES_MAX: usize = 96 << 20;
 /// The allocator's rounding, and the reference counts of a slot's buffers.
 const ALLOCATION_BYTES: usize = 64;
-const LINEAGE_BYTES: usize = 160;
+/// Without its lists.
+const LINEAGE_BYTES: usize = 144;
 /// Text is rendered, and then put into the response, whose buffer is copied when it grows.
 const TEXT_COPIES: usize = 3;
 /// Replaces [`rendering_bytes`] for each version of a Document that has no hidden ones, and is thus rendered without a copy.
@@ -144,7 +145,7 @@ impl CurrentKey {
             let lineage: &mut Option<Arc<Lineage>> = &mut version.provenance.lineage;
             if lineage.is_some() && *lineage == self.last_lineage {
                 lineage.clone_from(&self.last_lineage);
-                saved_bytes += LINEAGE_BYTES;
+                saved_bytes += lineage.as_deref().map_or(0, lineage_bytes);
             } else {
                 self.last_lineage.clone_from(lineage);
             }
@@ -212,14 +213,20 @@ pub fn overhead_bytes(slots: &[(Path, Slot)]) -> usize {
 
 pub(crate) fn slot_bytes(slot: &Slot) -> usize {
     let versions = slot.siblings.iter();
-    let lineages = versions.filter(|version| version.provenance.lineage.is_some());
+    let lineages = versions.filter_map(|version| version.provenance.lineage.as_deref());
     size_of::<(Path, Slot)>()
         + ALLOCATION_BYTES
         + size_of_val(slot.siblings.as_slice())
-        + lineages.count() * LINEAGE_BYTES
+        + lineages.map(lineage_bytes).sum::<usize>()
         + size_of_val(slot.history.as_slice())
         + size_of_val(slot.counter.contributions.as_slice())
         + slot.counter.discounts.len() * size_of::<Discount>()
+}
+
+fn lineage_bytes(lineage: &Lineage) -> usize {
+    LINEAGE_BYTES
+        + lineage.known.len().next_power_of_two() * size_of::<Dot>()
+        + size_of_val(lineage.expired.as_slice())
 }
 
 /// For one slot. Also covers the copy of the list of slots when that grows.
@@ -286,6 +293,17 @@ mod tests {
             siblings: (1..=siblings).map(version).collect(),
             ..Slot::default()
         }
+    }
+
+    #[test]
+    fn a_lineage_counts_each_region() {
+        let (mut slot, mut lineage) = (slot_with(1), Lineage::default());
+        let plain_bytes: usize = slot_bytes(&slot);
+        for replica in 1..=16_u64 {
+            lineage.known.raise(Dot::new(ReplicaId(replica), 1));
+        }
+        slot.siblings[0].provenance.lineage = Some(Arc::new(lineage));
+        assert!(slot_bytes(&slot) > plain_bytes + size_of::<Lineage>() + 16 * size_of::<Dot>());
     }
 
     #[test]
