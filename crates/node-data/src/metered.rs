@@ -45,6 +45,8 @@ pub(crate) enum Retains {
     Response,
     /// Everything, but the read enforces this limit in bytes itself.
     UpTo(usize),
+    /// Like `UpTo`, for a read that reserves or keeps memory for other data than it has loaded, so that the amounts add up.
+    Additive(usize),
 }
 
 impl Retains {
@@ -54,7 +56,9 @@ impl Retains {
     fn bytes(self, current_bytes: usize, total_bytes: usize) -> usize {
         match self {
             Retains::Response => current_bytes.max(total_bytes.min(RESPONSE_BYTES)),
-            Retains::UpTo(bytes) => total_bytes.max(current_bytes).min(bytes),
+            Retains::UpTo(bytes) | Retains::Additive(bytes) => {
+                total_bytes.max(current_bytes).min(bytes)
+            }
         }
     }
 }
@@ -194,6 +198,17 @@ struct Usage {
 }
 
 impl Usage {
+    /// Reserves for the loaded records, and for what the read keeps or has `announced`.
+    fn cover(&mut self, current_bytes: usize, announced: usize) -> Result<(), EngineError> {
+        let loaded: usize = self.retains.bytes(current_bytes, self.total_bytes);
+        let held: usize = self.kept_bytes + announced;
+        let bytes: usize = match self.retains {
+            Retains::Additive(_) => loaded + held,
+            Retains::Response | Retains::UpTo(_) => loaded.max(held),
+        };
+        self.grow_to(bytes)
+    }
+
     fn grow_to(&mut self, bytes: usize) -> Result<(), EngineError> {
         let wanted = bytes / STEP_BYTES * STEP_BYTES;
         if self.shortage.is_none() && wanted > self.reservation.bytes() {
@@ -250,7 +265,7 @@ impl Meter {
             let resized = usage
                 .reservation
                 .resize_within_limit(wanted + HEADROOM_BYTES, false);
-            // Reads with their own limit, such as Redis commands, do not count the rest. They fit into a standard node.
+            // Reads with their own limit, such as Redis commands, do not count the rest. Most fit into a standard node.
             error = with_sufficient_limit(resized.err().unwrap_or(error));
         }
         Some((error, wanted))
@@ -273,8 +288,7 @@ impl Meter {
         if usage.is_counting {
             usage.counted_bytes += more_bytes;
         }
-        let bytes = usage.retains.bytes(current_bytes, usage.total_bytes);
-        usage.grow_to(bytes)
+        usage.cover(current_bytes, 0)
     }
 
     /// An index row can become an element of the response. Beyond one response, the read already excludes other large ones, and
@@ -315,9 +329,7 @@ impl Read for Metered<'_> {
     }
 
     fn reserve_memory(&self, bytes: usize) -> Result<(), EngineError> {
-        let mut usage = self.1.usage();
-        let total_bytes = usage.kept_bytes + bytes;
-        usage.grow_to(total_bytes)
+        self.1.usage().cover(0, bytes)
     }
 
     fn count_rejected(&self, count: &mut dyn FnMut(&dyn Read)) {
@@ -452,6 +464,19 @@ mod tests {
         read.keep_memory(80 * MIB).unwrap();
         assert_eq!(budget.reserved_bytes(Pool::Reads), 100 * MIB);
         assert!(read.reserve_memory(100 * MIB).is_err());
+    }
+
+    #[test]
+    fn a_redis_read_reserves_the_sum_of_streamed_and_loaded_data() {
+        let (engine, budget) = (MemoryEngine::default(), limited(256));
+        let meter = meter_of(&budget, crate::mixed::DRAFT, false);
+        let read = Metered(&engine, &meter);
+        read.keep_memory(50 * MIB).unwrap();
+        meter.charge(40 * MIB, MIB).unwrap();
+        assert_eq!(budget.reserved_bytes(Pool::Reads), 90 * MIB);
+        read.keep_memory(30 * MIB).unwrap();
+        assert_eq!(budget.reserved_bytes(Pool::Reads), 120 * MIB);
+        assert!(meter.charge(40 * MIB, MIB).is_err());
     }
 
     #[test]

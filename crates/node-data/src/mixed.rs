@@ -21,8 +21,8 @@ use atoll_store::{StoreError, Written};
 use super::scripts::ScriptStep;
 use super::{Data, DataError, Retains, Write};
 
-/// A draft limits its own memory.
-const DRAFT: Retains = Retains::UpTo(256 << 20);
+/// A draft limits what it loads, and reserves separately what it keeps of a streamed key.
+pub(crate) const DRAFT: Retains = Retains::Additive(256 << 20);
 
 /// Commands that are chosen one by one, as a script does. They see one instant, and change nothing yet.
 pub struct Trial<'a> {
