@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use atoll_core::Allowance;
 use atoll_core::types::mixed::Batch;
-use atoll_node_host::memory::{MemoryBudget, MemoryError, Pool, Reservation, STANDARD_BYTES};
+use atoll_node_host::memory::{
+    MemoryBudget, MemoryError, Pool, Reservation, STANDARD_BYTES, with_margin, without_margin,
+};
 use atoll_node_host::tasks::Tasks;
 use atoll_store::Request;
 
@@ -40,23 +42,22 @@ impl Attempts {
             return Ok(None);
         };
         let most: usize = budget.plan().request_bytes_max();
+        let largest: usize = first + without_margin(most);
         if self.retries == 0 {
             let Some(expected) = expected_above(first, request) else {
                 return Ok(None);
             };
             // An estimate never makes a write too large.
-            self.needed_bytes = expected.min(first + most);
+            self.needed_bytes = expected.min(largest);
         }
         if self.retries > RETRIES_MAX {
             return Err(budget.reject(Pool::Apply, MemoryError::Busy));
         }
         // Without a least step, a write that competes for memory would use up its retries.
-        let mut bytes = self
-            .needed_bytes
-            .saturating_sub(first)
-            .max(self.reserved_bytes / 8 * 9);
+        let mut bytes =
+            with_margin(self.needed_bytes.saturating_sub(first)).max(self.reserved_bytes / 8 * 9);
         // Only the write's own need can make it too large.
-        if Allowance::covering(first + most)
+        if Allowance::covering(largest)
             .check(self.needed_bytes)
             .is_ok()
         {
@@ -70,7 +71,7 @@ impl Attempts {
             reservation.try_resize(bytes);
         }
         self.reserved_bytes = reservation.bytes();
-        request.allowance = Allowance::covering(first + self.reserved_bytes);
+        request.allowance = Allowance::covering(first + without_margin(self.reserved_bytes));
         Ok(Some(reservation))
     }
 }
@@ -148,15 +149,15 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn other_requests_do_not_make_a_write_too_large() {
         for held_mib in [0, 1, 20, 42] {
-            assert_eq!(attempt(512, held_mib, 384).await, Ok(()));
-            let larger = attempt(512, held_mib, 385).await;
+            assert_eq!(attempt(512, held_mib, 310).await, Ok(()));
+            let larger = attempt(512, held_mib, 311).await;
             assert!(
                 matches!(larger, Err(MemoryError::NodeTooSmall { .. })),
                 "{larger:?}"
             );
         }
         for held_mib in [43, 100, 336] {
-            assert_eq!(attempt(512, held_mib, 384).await, Err(MemoryError::Busy));
+            assert_eq!(attempt(512, held_mib, 310).await, Err(MemoryError::Busy));
         }
     }
 

@@ -26,7 +26,7 @@ use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 
-pub use self::allowance::Committed;
+pub use self::allowance::{Committed, with_margin, without_margin};
 pub use self::backlog::Backlog;
 pub use self::plan::{Plan, Pool, STANDARD_BYTES};
 pub use self::reclaiming::Reclaimable;

@@ -76,7 +76,7 @@ test("a short write gets the memory that its stored data needs, or an error that
   await until("the store has feature level 10", async () => (await redis("xadd level 1-1 a b")) === "1-1");
   assert.equal(await redis("setrange a 999999 x"), 1_000_000);
   const combine = async (/** @type {number} */ sources) => (await redis.pipeline(["multi", "incr runs", `bitop or b${" a".repeat(sources)}`, "exec"])).at(-1);
-  // Each source counts 3 MB. The first allowance is 10 MiB, and the largest is 76 MiB.
+  // Each source counts 3 MB. The first allowance is 10 MiB, and the largest is 62 MiB.
   assert.deepEqual(await combine(8), [1, 1_000_000]);
   assert.match(await combine(60), /needs a node with at least 512 MiB of memory/);
   assert.equal(await redis("get runs"), "1");

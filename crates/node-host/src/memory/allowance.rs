@@ -27,6 +27,18 @@ impl Drop for Committed {
     }
 }
 
+/// The reservation that enlarges an allowance by `bytes`.
+///
+/// A write can really use all of its allowance. The margin is for the work that continues beside it, such as small requests and Raft messages.
+pub fn with_margin(bytes: usize) -> usize {
+    bytes.div_ceil(7).saturating_mul(9)
+}
+
+/// The inverse of [`with_margin`].
+pub fn without_margin(reserved_bytes: usize) -> usize {
+    reserved_bytes / 9 * 7
+}
+
 impl MemoryBudget {
     /// What any write may hold without a reservation: the part of apply's pool that decoded slots leave. `None` without a limit.
     pub fn first_allowance_bytes(&self) -> Option<usize> {
@@ -66,12 +78,13 @@ impl MemoryBudget {
         }
     }
 
-    /// The part of a committed write's allowance that exceeds this node's first allowance.
+    /// The reservation for the part of a committed write's allowance that exceeds this node's first allowance.
     pub fn enlarged_bytes(&self, allowance_bytes: usize) -> Option<usize> {
         // Allowances are rounded up.
         allowance_bytes
             .checked_sub(self.first_allowance_bytes()?)
             .filter(|bytes| *bytes > SMALL_BYTES)
+            .map(with_margin)
     }
 
     /// Reserves memory for a committed write. Keeps new large requests out, waits for those that have begun, and then ends them.

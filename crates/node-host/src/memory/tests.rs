@@ -192,7 +192,7 @@ async fn a_lone_write_gets_its_allowance_unless_the_node_is_too_small() {
 async fn a_follower_reserves_a_larger_allowance_once_its_reads_have_ended() {
     let budget = limited(512);
     assert_eq!(budget.enlarged_bytes(49 * MIB), None);
-    assert_eq!(budget.enlarged_bytes(248 * MIB), Some(200 * MIB));
+    assert_eq!(budget.enlarged_bytes(188 * MIB), Some(180 * MIB));
     let read = budget.admit_now(Pool::Reads, 300 * MIB).unwrap();
     let mut reserving = Box::pin(budget.reserve_committed(200 * MIB, 10));
     assert!(tokio::time::timeout(WAIT, &mut reserving).await.is_err());
