@@ -21,6 +21,7 @@ from concurrent.futures import ThreadPoolExecutor, wait
 from functools import partial
 from pathlib import Path
 
+import contention
 import control
 import workloads
 from nodes import FOLLOWERS, LIMITS_MIB, NAMES, Node, configure, free_ports
@@ -30,7 +31,7 @@ from protocols import TIMEOUT_SECONDS, Request, hang_up, web
 
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 HEALTH, SMALL_WRITE = web("GET", "/healthz"), web("PUT", "/v1/collections/probe/keys/k", 1)
-GROUPS = ["conflicts", "keys", "redis", "couch", "texts", "grown", "copies", "control"]
+GROUPS = ["conflicts", "keys", "redis", "couch", "texts", "grown", "copies", "control", "contention"]
 FAILED = "FAILED: "
 
 
@@ -76,6 +77,7 @@ def check(options: argparse.Namespace, nodes: list[Node], archive: str, progress
         return dict(zip(GROUPS, [
             workloads.conflicts(conflict), workloads.keys(shrink), workloads.commands(shrink), workloads.databases(shrink),
             workloads.texts(shrink), workloads.grown(shrink), workloads.copies(routes, archive), control.everything(routes, shrink, nodes),
+            contention.largest_write(routes, shrink),
         ], strict=True))
 
     for node in nodes:
@@ -92,7 +94,8 @@ def check(options: argparse.Namespace, nodes: list[Node], archive: str, progress
     print(row(*columns), row(*["---"] * len(columns)), sep="\n")
     for group, planned in plan(options.shrink, conflict).items():
         for name, request in planned if group in options.only else ():
-            for clients in sorted({1, options.clients}):
+            # The workload of `contention` starts its own clients.
+            for clients in [1] if group == "contention" else sorted({1, options.clients}):
                 print(progress.once(f"{name} from {clients}", partial(run_row, name, request, clients)), flush=True)
     print(progress.once(f"restart after {' '.join(options.only)}", partial(restart_and_verify, options.program, nodes)))
 

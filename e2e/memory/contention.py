@@ -1,0 +1,65 @@
+"""Fills the buffers of Pub/Sub and of clients while the node applies a write that uses the largest memory allowance."""
+
+import contextlib
+import http.client
+import re
+import socket
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor, wait
+
+from nodes import Node
+from protocols import TIMEOUT_SECONDS, Request, redis, web
+from workloads import MIB, Prepared, Routes, Workloads
+
+# A node of 512 MiB allows a write 310 MiB, and reserves a margin with it.
+NEEDED_BYTES, RESERVED_BYTES = 308 * MIB, 330 * MIB
+# `SADD` holds the elements of a Set as JSON. Escapes take six bytes there, but count as one towards the work limit.
+PADDING = "\x01" * 660
+ELEMENT_BYTES = 6 * len(PADDING) + 40
+CHANNELS = 8
+
+
+def largest_write(routes: Routes, shrink: int) -> Workloads:
+    count = NEEDED_BYTES // ELEMENT_BYTES // shrink
+    parts = ([f"{n:06}{PADDING}" for n in range(start, min(start + 250, count))] for start in range(0, count, 250))
+    setup = (web("POST", "/v1/collections/set/keys/largest/ops", {"add": part}) for part in parts)
+    drop = web("DELETE", routes["dropCollection"][1].replace("{collection}", "set") + "?keepDeclared=true")
+    # Subscribers copy the smaller payload, and share the larger one.
+    load = [redis(*[["PUBLISH", n, bytes(size)]] * (MIB // size)) for n, size in enumerate([8000, 500_000] * (CHANNELS // 2))]
+    load += [redis(["SET", "medium", bytes(400_000)]), web("PUT", "/v1/collections/register/keys/medium", "v" * 400_000)] * 10
+    load += [web("GET", "/v1/collections/register/keys/0"), redis(["EVAL", "return #string.rep('x', 1000000)", 0])] * 2
+    upload = b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$2000000\r\n" + bytes(1_900_000)
+
+    def send(node: Node) -> bool:
+        with ThreadPoolExecutor(1 + len(load)) as threads, contextlib.ExitStack() as stalled:
+            def stall(data: bytes) -> None:
+                with contextlib.suppress(ConnectionError):
+                    stalled.enter_context(socket.create_connection(("127.0.0.1", node.redis_port), TIMEOUT_SECONDS)).sendall(data)
+
+            for n in range(8 * CHANNELS):
+                stall(b"SUBSCRIBE %d\r\n" % (n % CHANNELS))
+            write = threads.submit(redis(["SADD", "set:largest", "a"]), node)
+            # Earlier load would delay the write, or get it rejected.
+            while shrink == 1 and reserved_bytes(node) < RESERVED_BYTES:
+                assert not wait([write], 0.02).done, f"the write ended without the largest allowance (served: {write.result()})"
+            clients = [threads.submit(repeat, request, node, write.done) for request in load]
+            for _ in range(80):
+                stall(upload)
+            for client in clients:
+                client.result()
+        return write.result() and drop(node)
+
+    yield "redis:sets with the largest allowance, beside stalled clients", Prepared(setup, send)
+
+
+def repeat(request: Request, node: Node, is_done: Callable[[], bool]) -> None:
+    while not is_done():
+        if not request(node):
+            time.sleep(0.05)
+
+
+def reserved_bytes(node: Node) -> float:
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.port, timeout=TIMEOUT_SECONDS)) as connection:
+        connection.request("GET", "/metrics")
+        return float(re.findall(rb'atoll_memory_reserved_bytes\{[^}]*pool="apply"[^}]*\} (\S+)', connection.getresponse().read())[0])
