@@ -1,12 +1,14 @@
-"""Fills the buffers of Pub/Sub and of clients while the node applies a write that uses the largest memory allowance."""
+"""Fills the buffers of links, Pub/Sub and clients while the node applies a write that uses the largest memory allowance."""
 
 import contextlib
 import http.client
+import itertools
+import random
 import re
 import socket
 import time
 from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor, wait
+from concurrent.futures import Future, ThreadPoolExecutor, wait
 
 from nodes import Node
 from protocols import TIMEOUT_SECONDS, Request, redis, web
@@ -20,7 +22,7 @@ ELEMENT_BYTES = 6 * len(PADDING) + 40
 CHANNELS = 8
 
 
-def largest_write(routes: Routes, shrink: int) -> Workloads:
+def largest_write(routes: Routes, shrink: int, nodes: list[Node]) -> Workloads:
     count = NEEDED_BYTES // ELEMENT_BYTES // shrink
     parts = ([f"{n:06}{PADDING}" for n in range(start, min(start + 250, count))] for start in range(0, count, 250))
     setup = (web("POST", "/v1/collections/set/keys/largest/ops", {"add": part}) for part in parts)
@@ -31,6 +33,16 @@ def largest_write(routes: Routes, shrink: int) -> Workloads:
     load += [web("GET", "/v1/collections/register/keys/0"), redis(["EVAL", "return #string.rep('x', 1000000)", 0])] * 2
     upload = b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$2000000\r\n" + bytes(1_900_000)
 
+    value = redis(["SET", "incompressible", random.Random(1).randbytes(7_800_000 // shrink)])
+
+    def replicate(node: Node) -> bool:
+        """Each other region of the same size writes an entry of almost 48 MiB."""
+        origins = [other for other in nodes if other.region != node.region and other.limit_mib == node.limit_mib]
+        with ThreadPoolExecutor(1 + len(origins)) as threads:
+            write = begin_write(threads, node, shrink)
+            entries = [threads.submit(copy_value, origin) for origin in origins]
+        return write.result() and all(entry.result() for entry in entries)
+
     def send(node: Node) -> bool:
         with ThreadPoolExecutor(1 + len(load)) as threads, contextlib.ExitStack() as stalled:
             def stall(data: bytes) -> None:
@@ -39,10 +51,7 @@ def largest_write(routes: Routes, shrink: int) -> Workloads:
 
             for n in range(8 * CHANNELS):
                 stall(b"SUBSCRIBE %d\r\n" % (n % CHANNELS))
-            write = threads.submit(redis(["SADD", "set:largest", "a"]), node)
-            # Earlier load would delay the write, or get it rejected.
-            while shrink == 1 and reserved_bytes(node) < RESERVED_BYTES:
-                assert not wait([write], 0.02).done, f"the write ended without the largest allowance (served: {write.result()})"
+            write = begin_write(threads, node, shrink)
             clients = [threads.submit(repeat, request, node, write.done) for request in load]
             for _ in range(80):
                 stall(upload)
@@ -50,7 +59,20 @@ def largest_write(routes: Routes, shrink: int) -> Workloads:
                 client.result()
         return write.result() and drop(node)
 
-    yield "redis:sets with the largest allowance, beside stalled clients", Prepared(setup, send)
+    yield "redis:sets with the largest allowance, beside the largest entries", Prepared(itertools.chain(setup, [value]), replicate)
+    yield "redis:sets with the largest allowance, beside stalled clients", send
+
+
+def begin_write(threads: ThreadPoolExecutor, node: Node, shrink: int) -> Future[bool]:
+    """Returns once the write has its allowance. Earlier load would delay the write, or get it rejected."""
+    write = threads.submit(redis(["SADD", "set:largest", "a"]), node)
+    while shrink == 1 and reserved_bytes(node) < RESERVED_BYTES:
+        assert not wait([write], 0.02).done, f"the write ended without the largest allowance (served: {write.result()})"
+    return write
+
+
+def copy_value(node: Node) -> bool:
+    return redis(["MULTI"], *(["COPY", "incompressible", f"{node.region}{time.time_ns()}.{n}"] for n in range(6)), ["EXEC"])(node)
 
 
 def repeat(request: Request, node: Node, is_done: Callable[[], bool]) -> None:

@@ -77,7 +77,7 @@ def check(options: argparse.Namespace, nodes: list[Node], archive: str, progress
         return dict(zip(GROUPS, [
             workloads.conflicts(conflict), workloads.keys(shrink), workloads.commands(shrink), workloads.databases(shrink),
             workloads.texts(shrink), workloads.grown(shrink), workloads.copies(routes, archive), control.everything(routes, shrink, nodes),
-            contention.largest_write(routes, shrink),
+            contention.largest_write(routes, shrink, nodes),
         ], strict=True))
 
     for node in nodes:
@@ -94,7 +94,7 @@ def check(options: argparse.Namespace, nodes: list[Node], archive: str, progress
     print(row(*columns), row(*["---"] * len(columns)), sep="\n")
     for group, planned in plan(options.shrink, conflict).items():
         for name, request in planned if group in options.only else ():
-            # The workload of `contention` starts its own clients.
+            # The workloads of `contention` start their own clients.
             for clients in [1] if group == "contention" else sorted({1, options.clients}):
                 print(progress.once(f"{name} from {clients}", partial(run_row, name, request, clients)), flush=True)
     print(progress.once(f"restart after {' '.join(options.only)}", partial(restart_and_verify, options.program, nodes)))
