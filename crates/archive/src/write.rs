@@ -260,19 +260,17 @@ impl Writer {
 
     pub(crate) async fn append(
         &mut self,
-        segment: Segment,
+        mut segment: Segment,
         level: Level,
     ) -> Result<(), ArchiveError> {
         let name = layout::segment_name(self.number + 1);
         let content = segment.encode_to_vec().into();
+        segment.frames = Bytes::new();
         self.archive
             .write(&name, level, content, PutMode::Create)
             .await?;
         self.archived = vector(&name, &segment.to)?;
-        self.last = Some(Segment {
-            frames: Bytes::new(),
-            ..segment
-        });
+        self.last = Some(segment);
         self.number += 1;
         Ok(())
     }

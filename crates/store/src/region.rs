@@ -336,7 +336,14 @@ impl Region {
 
     fn commit(&mut self, prepared: Prepared) -> Result<Group, StoreError> {
         match prepared.changes {
-            Changes::Batch(batch) => self.engine.commit_owned(batch)?,
+            Changes::Batch(batch) => {
+                let must_flush: bool =
+                    batch.size_bytes() > self.limits.encoded_bytes && batch.has_huge_value();
+                self.engine.commit_owned(batch)?;
+                if must_flush {
+                    self.engine.flush()?;
+                }
+            }
             Changes::Stage(stage) => self.engine.commit_stage(stage)?,
         }
         self.applied = prepared.next;

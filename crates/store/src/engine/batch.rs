@@ -4,7 +4,7 @@
 
 use std::ops::Range;
 
-use super::Family;
+use super::{Family, HUGE_VALUE_BYTES};
 
 /// Changes to write at once; a later change to a key overrides an earlier one.
 #[derive(Clone, Debug, Default)]
@@ -57,6 +57,7 @@ impl Batch {
 
     /// Adds another batch's changes after this one's.
     pub fn extend(&mut self, other: &Self) {
+        self.bytes.reserve(other.bytes.len());
         other.changes().for_each(|change| self.add(change));
     }
 
@@ -111,6 +112,12 @@ impl Batch {
     #[must_use]
     pub fn size_bytes(&self) -> usize {
         self.bytes.len()
+    }
+
+    /// Flushing such a value takes two copies of it, so its writer waits for the flush before it allocates more.
+    pub(crate) fn has_huge_value(&self) -> bool {
+        let is_huge = |record: &Record| record.end - record.key_end > HUGE_VALUE_BYTES;
+        self.bytes.len() > HUGE_VALUE_BYTES && self.records.iter().any(is_huge)
     }
 
     /// Whether a change is of this family.

@@ -41,6 +41,9 @@ pub use self::{
 pub(crate) use self::{stage::KeyRange, streaming::Streaming};
 pub use crate::error::{EngineError, OpenError};
 
+/// A small node can hold only three copies of a longer value, such as one of the largest log entries.
+pub const HUGE_VALUE_BYTES: usize = 16 << 20;
+
 /// Reads bytes, from the engine as it is now or from a snapshot of it.
 pub trait Read: Send + Sync {
     /// The value of a key, if it has one.

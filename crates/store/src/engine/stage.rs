@@ -91,6 +91,10 @@ impl Stage {
         match &mut self.records {
             Records::Memory(runs) => runs.insert(&records),
             Records::Disk(disk) => {
+                if batch.has_huge_value() {
+                    // Frees the write buffers before the value is copied.
+                    disk.engine.flush()?;
+                }
                 let mut sorted =
                     Batch::with_capacity(batch.len(), batch.size_bytes() + batch.len());
                 for (family, key, value) in records {

@@ -83,7 +83,7 @@ impl DiskRecords {
             self.check_room()?;
             self.unchecked_bytes = 0;
         }
-        self.engine.commit_owned(batch)
+        commit_part(&self.engine, batch)
     }
 
     fn check_room(&self) -> Result<(), EngineError> {
@@ -191,13 +191,22 @@ fn complete(engine: &RocksEngine, stage: &Stage, directory: &Path) -> Result<(),
     stage.replay(&mut |part| {
         let rest = tables.take_slots(&part)?;
         drop(part);
-        engine.commit_owned(rest)
+        commit_part(engine, rest)
     })?;
     engine.flush()?;
     tables.ingest()?;
     fs::remove_file(directory.join(MARK))
         .and_then(|()| sync(directory))
         .map_err(|error| EngineError::io("write to", directory, &error))
+}
+
+fn commit_part(engine: &RocksEngine, part: Batch) -> Result<(), EngineError> {
+    let is_huge: bool = part.has_huge_value();
+    engine.commit_owned(part)?;
+    if is_huge {
+        engine.flush()?;
+    }
+    Ok(())
 }
 
 /// Declares the format that the data needs, or a greater one while a stage is copied.
@@ -413,6 +422,18 @@ mod tests {
         let engine = RocksEngine::open(directory.path(), &Settings::default()).unwrap();
         for family in families {
             assert!(engine.get(family, b"long").unwrap().unwrap() == value);
+        }
+    }
+
+    #[test]
+    fn a_huge_value_has_left_the_write_buffers_when_its_commit_returns() {
+        let directory = tempfile::tempdir().unwrap();
+        let engine = RocksEngine::open(directory.path(), &Settings::default()).unwrap();
+        for (bytes, is_flushed) in [(4_usize << 20, false), (17 << 20, true)] {
+            let mut part = Batch::new();
+            part.put(Family::Arrival, b"entry", &vec![7_u8; bytes]);
+            commit_part(&engine, part).unwrap();
+            assert_eq!(engine.unflushed_bytes().unwrap() < 4 << 20, is_flushed);
         }
     }
 
