@@ -13,7 +13,7 @@
 //! - `stall`: what a node does while its disk is stalled; `staleness`: guards against a start from an old copy of the disk
 //! - `access_replay`: whether a restarted node has reapplied its changes of users
 //! - `proposer` batches writes into commands, `write_error` says why not; `published`: what is known after each commit, with
-//!   its `waiters`, `rates`, `suspects`, `chunks` and `observer`
+//!   its `waiters`, `rates`, `suspects`, `chunks`, `large_entries` and `observer`
 #![allow(
     missing_docs,
     reason = "what is public here is for the other crates of a node"
@@ -29,6 +29,7 @@ pub mod crash_marker;
 mod disks;
 mod frames;
 pub mod group;
+pub mod large_entries;
 pub mod levels;
 mod log_store;
 pub mod member;

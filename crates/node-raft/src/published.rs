@@ -14,12 +14,14 @@ use atoll_core::member::RolledBack;
 use atoll_core::state::ConflictId;
 use atoll_core::text::Notice;
 use atoll_core::{CollectionName, Key, MemberState, ReplicaId, Timestamp, VersionVector};
+use atoll_store::engine::HUGE_VALUE_BYTES;
 use atoll_store::records::recovery::Recovery;
 use atoll_store::records::retained::Retained;
 use atoll_store::{Arrival, Catalog, Group, Outcome, Region};
 
 use crate::chunks::{self, BufferedChunks};
 use crate::crash_marker::CrashMarker;
+use crate::large_entries::LargeEntries;
 use crate::observer::ApplyObserver;
 use crate::rates::ConflictRates;
 use crate::suspects::{Range, Suspects};
@@ -108,6 +110,9 @@ pub struct Published {
     catalog: RwLock<Arc<Catalog>>,
     tail: Mutex<Tail>,
     tail_bytes_max: usize,
+    /// The last entry stays in the tail up to this size.
+    last_bytes_max: usize,
+    pub large: LargeEntries,
     replacing: AtomicBool,
     replacements: AtomicU64,
     salvaging: AtomicBool,
@@ -147,6 +152,8 @@ impl Published {
             catalog: RwLock::new(Arc::clone(region.catalog())),
             tail: Mutex::default(),
             tail_bytes_max: TAIL_BYTES,
+            last_bytes_max: HUGE_VALUE_BYTES,
+            large: LargeEntries::read(region),
             replacing: AtomicBool::new(false),
             replacements: AtomicU64::new(0),
             expired: AtomicU64::new(0),
@@ -232,13 +239,21 @@ impl Published {
             let mut tail = self.tail.lock().unwrap_or_else(PoisonError::into_inner);
             if self.incarnation() != Incarnation::of(region) {
                 *tail = Tail::default();
+                self.large.remove_through(u64::MAX);
                 self.users.note_all();
                 let _ = self.noticed.send(None);
                 self.waiters.wake_all();
                 self.pushes.wake_all();
                 self.texts.end_all();
             }
-            tail.extend(arrivals, self.tail_bytes_max);
+            // A copy replaces and renumbers entries.
+            if region.recovery().copying.is_none() {
+                for arrival in &arrivals {
+                    self.large.add(arrival);
+                }
+            }
+            self.large.remove_through(region.retained().dropped);
+            tail.extend(arrivals, self.tail_bytes_max, self.last_bytes_max);
             drop(tail);
             self.progress.send_replace(Progress::of(region));
             self.arrivals.send_replace(applied.arrival);
@@ -282,6 +297,7 @@ impl Published {
         *self.catalog.write().unwrap_or_else(PoisonError::into_inner) =
             Arc::clone(region.catalog());
         *self.tail.lock().unwrap_or_else(PoisonError::into_inner) = Tail::default();
+        self.large.remove_through(u64::MAX);
         self.users.note_all();
         // Before anybody is woken: those who wait for progress read at once.
         self.set_replacing(false);
@@ -404,12 +420,13 @@ impl Published {
     #[must_use]
     pub fn within(mut self, memory: &MemoryBudget) -> Published {
         self.tail_bytes_max = TAIL_BYTES.min(memory.capacity(Pool::Caches) / 2);
+        self.last_bytes_max = HUGE_VALUE_BYTES.max(memory.capacity(Pool::Caches));
         self
     }
 }
 
 impl Tail {
-    fn extend(&mut self, arrivals: Vec<Arrival>, bytes_max: usize) {
+    fn extend(&mut self, arrivals: Vec<Arrival>, bytes_max: usize, last_bytes_max: usize) {
         // A large group reports only its last entries, and the tail must have no gap.
         if self
             .entries
@@ -423,7 +440,7 @@ impl Tail {
             self.bytes += chunks::weight(arrival.frame.len());
             self.entries.push_back(arrival);
         }
-        while self.bytes > bytes_max && self.entries.len() > 1 {
+        while self.bytes > bytes_max && (self.entries.len() > 1 || self.bytes > last_bytes_max) {
             if let Some(oldest) = self.entries.pop_front() {
                 self.bytes -= chunks::weight(oldest.frame.len());
             }
@@ -449,9 +466,24 @@ mod tests {
         };
         let mut tail = Tail::default();
         for index in [1, 2, 5, 6] {
-            tail.extend(vec![arrival(index)], TAIL_BYTES);
+            tail.extend(vec![arrival(index)], TAIL_BYTES, HUGE_VALUE_BYTES);
         }
         assert!(tail.entries.iter().map(|one| one.index).eq([5, 6]));
+    }
+
+    #[test]
+    fn the_tail_keeps_its_last_entry_unless_that_is_huge() {
+        let mut tail = Tail::default();
+        for (index, size, kept) in [(1_u64, 50_usize, 1_usize), (2, 200, 0), (3, 5, 1)] {
+            let arrival = Arrival {
+                index,
+                dot: atoll_core::Dot::new(ReplicaId(1), index),
+                sender: None,
+                frame: vec![0_u8; size].into(),
+            };
+            tail.extend(vec![arrival], 10, 100);
+            assert_eq!(tail.entries.len(), kept);
+        }
     }
 
     /// A value with an older vector would give its reader a context that has not seen it.

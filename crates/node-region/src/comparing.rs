@@ -362,6 +362,12 @@ impl Comparing {
             .ask(&self.raft, &self.board, Wants::Compare(question))
             .await?;
         let theirs = self.reach_vector(answer.records.vector).await?;
+        // Advancing would load that entry, possibly while the next one is applied.
+        if !mine.vector().covers_all(&theirs)
+            && self.raft.published.large.has_huge_beyond(mine.vector())
+        {
+            return Err(StoreError::Inconclusive.to_string());
+        }
         mine.cut(&answer.records.to);
         let compared = range(&mine);
         let (digest, advanced) = self

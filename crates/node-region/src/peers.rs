@@ -30,6 +30,8 @@ pub struct Peers {
     revision: watch::Sender<u64>,
     pub(crate) flushes: watch::Sender<()>,
     pub(crate) last_batch: last_batch::LastBatch,
+    /// Held by the outgoing link that is loading entries from disk, or encoding a large one that it has loaded.
+    pub(crate) log_turn: Mutex<()>,
     clocks: Mutex<BTreeMap<ReplicaId, Reading>>,
     heard: Mutex<BTreeMap<ReplicaId, Duration>>,
     proved: Mutex<Proved>,
@@ -67,6 +69,7 @@ impl Peers {
             revision: watch::channel(0).0,
             flushes: watch::Sender::default(),
             last_batch: last_batch::LastBatch::default(),
+            log_turn: Mutex::default(),
             clocks: Mutex::default(),
             heard: Mutex::default(),
             proved: Mutex::default(),

@@ -248,7 +248,10 @@ impl RollbackCheck {
 
     /// A disk that cannot be read stops the node where it applies.
     fn time_of(&self, dot: Dot) -> Option<Timestamp> {
-        self.raft.log.time_of(dot).ok().flatten()
+        match self.raft.published.large.of(dot) {
+            Some(header) => Some(header.time),
+            None => self.raft.log.time_of(dot).ok().flatten(),
+        }
     }
 
     fn note_rolled_back(&self, of: ReplicaId, found: RolledBack) {

@@ -26,6 +26,14 @@ pub trait Log {
         max_bytes: usize,
         visit: &mut dyn FnMut(Arrived) -> bool,
     ) -> Result<u64, Self::Error>;
+    /// The entry at `position` with an empty frame, if the entry is expensive to read and the rest is known.
+    fn header(&self, _position: u64) -> Option<Arrived> {
+        None
+    }
+    /// Whether there is memory to send the entry at `position`. If not, the link asks again by its next heartbeat.
+    fn may_read(&self, _position: u64) -> bool {
+        true
+    }
     /// The frame of one entry, if the log still holds it.
     ///
     /// # Errors

@@ -509,12 +509,16 @@ impl Source {
         if !self.may_send(0) {
             return Ok(None);
         }
-        let from = match self.position {
+        let mut from = match self.position {
             Some(position) => position,
             None => log.start_for(&self.known)?,
         };
+        let end: u64 = log.end();
+        while from < end && log.header(from).is_some_and(|header| !self.passes(&header)) {
+            from += 1;
+        }
         self.position = Some(from);
-        if from >= log.end() {
+        if from >= end || !log.may_read(from) {
             return Ok(None);
         }
         let left = usize::try_from(self.credit - self.charged_bytes()).unwrap_or(usize::MAX);

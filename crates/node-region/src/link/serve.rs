@@ -1,7 +1,8 @@
 //! The serving end of a link: one task a puller, from its Hello to the end of its stream.
 
+use std::cell::OnceCell;
 use std::convert::Infallible;
-use std::sync::Arc;
+use std::sync::{Arc, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use axum::body::{Body, BodyDataStream};
@@ -26,7 +27,9 @@ use super::handover::Position;
 use super::throttle::Throttle;
 use crate::member_view::visitors::{OpenTo, Visitor};
 use crate::node::LocalRegion;
+use atoll_node_host::memory::{Pool, Reservation};
 use atoll_node_host::telemetry::EntryResult;
+use atoll_node_raft::large_entries::{Header, LARGE_BYTES};
 
 /// Frames under way to the connection.
 const FRAMES_UNDER_WAY: usize = 8;
@@ -123,10 +126,7 @@ async fn converse(
         arrivals.mark_unchanged();
         revision.mark_unchanged();
         hold(node, &mut source);
-        let log = RegionLog {
-            node,
-            last: last_for(node, source.target()).map_err(|e| e.to_string())?,
-        };
+        let last: u64 = last_for(node, source.target()).map_err(|e| e.to_string())?;
         let is_blocked = loop {
             let permit = match frames.try_reserve() {
                 Ok(permit) => permit,
@@ -143,6 +143,11 @@ async fn converse(
             while sender.accepts_control() {
                 let began = node.host.metrics.traces().begin();
                 source.limit_batches(sender.batch_bytes());
+                let log = RegionLog {
+                    node,
+                    last,
+                    turn: OnceCell::new(),
+                };
                 let next = source.next_with(&log, || node.peers.knowledge(), now);
                 let Some(message) = next.map_err(|e| e.to_string())? else {
                     break;
@@ -152,6 +157,8 @@ async fn converse(
                 } else {
                     0
                 };
+                // The next link loads its copy of a large entry only after this one is encoded.
+                let _turn: Option<RegionLog<'_>> = (bytes > LARGE_BYTES).then_some(log);
                 let frame = node.host.surroundings.work.run_sized(bytes, || {
                     node.peers
                         .last_batch
@@ -378,6 +385,27 @@ struct RegionLog<'a> {
     node: &'a LocalRegion,
     /// The last arrival that is told.
     last: u64,
+    /// Taken at the first read from disk.
+    turn: OnceCell<(Reservation, MutexGuard<'a, ()>)>,
+}
+
+impl RegionLog<'_> {
+    /// Reads from disk, one link at a time. `first` describes the first entry, if that is known to be large.
+    fn load<T>(&self, first: Option<Header>, read: impl FnOnce() -> T) -> T {
+        let node = self.node;
+        node.host.surroundings.work.run_here(|| {
+            self.turn.get_or_init(move || {
+                let turn = node
+                    .peers
+                    .log_turn
+                    .lock()
+                    .unwrap_or_else(PoisonError::into_inner);
+                let bytes: usize = first.map_or(0, Header::sending_bytes);
+                (node.host.memory.charge(Pool::Replication, bytes), turn)
+            });
+            read()
+        })
+    }
 }
 
 impl Log for RegionLog<'_> {
@@ -428,7 +456,7 @@ impl Log for RegionLog<'_> {
             if goes_on {
                 next = index + 1;
             }
-            goes_on
+            goes_on && bytes <= max_bytes
         };
         let work = self.node.host.surroundings.work;
         match self.node.raft.published.tail(from, max_bytes) {
@@ -442,14 +470,46 @@ impl Log for RegionLog<'_> {
                     }
                 });
             }
-            None => work.run_here(|| self.node.raft.log.read(from, &mut show))?,
+            None => {
+                // A scan loads an entry before it shows it, so it ends before the next large or unpublished one.
+                let large = &self.node.raft.published.large;
+                let stop: u64 = large
+                    .first_from(from + 1)
+                    .map_or(end, |header| header.index.min(end));
+                let mut show_until_stop = |arrival: Arrival| {
+                    let has_next: bool = arrival.index + 1 < stop;
+                    show(arrival) && has_next
+                };
+                self.load(large.at(from), || {
+                    self.node.raft.log.read(from, &mut show_until_stop)
+                })?;
+            }
         }
         Ok(next)
     }
 
+    fn header(&self, position: u64) -> Option<Arrived> {
+        let header: Header = self.node.raft.published.large.at(position)?;
+        Some(Arrived {
+            arrival: position,
+            dot: header.dot,
+            sender: header.sender,
+            frame: Bytes::new(),
+        })
+    }
+
+    fn may_read(&self, position: u64) -> bool {
+        let (large, host) = (&self.node.raft.published.large, &self.node.host);
+        large.may_send(position, &host.memory, host.clock.elapsed())
+    }
+
     fn entry(&self, dot: Dot) -> Result<Option<Bytes>, StoreError> {
-        let work = self.node.host.surroundings.work;
-        let arrival = work.run_here(|| self.node.raft.log.entry(dot))?;
+        let header: Option<Header> = self.node.raft.published.large.of(dot);
+        if header.is_some_and(|header| !self.may_read(header.index)) {
+            // The target asks again.
+            return Ok(None);
+        }
+        let arrival = self.load(header, || self.node.raft.log.entry(dot))?;
         let arrival = arrival.filter(|arrival| arrival.index <= self.last);
         Ok(arrival.map(|arrival| arrival.frame))
     }

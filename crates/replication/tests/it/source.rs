@@ -27,6 +27,8 @@ const C: ReplicaId = ReplicaId(3);
 struct TestLog {
     entries: Vec<(Dot, Option<ReplicaId>)>,
     reads: Cell<usize>,
+    has_headers: bool,
+    lacks_memory: bool,
 }
 
 fn bytes(dot: Dot) -> Bytes {
@@ -67,6 +69,21 @@ impl Log for TestLog {
             }
         }
         Ok(self.end())
+    }
+
+    fn header(&self, arrival: u64) -> Option<Arrived> {
+        let (dot, sender) = self.entries[usize::try_from(arrival).unwrap()];
+        let frame = Bytes::new();
+        self.has_headers.then_some(Arrived {
+            arrival,
+            dot,
+            sender,
+            frame,
+        })
+    }
+
+    fn may_read(&self, _: u64) -> bool {
+        !self.lacks_memory
     }
 
     fn entry(&self, dot: Dot) -> Result<Option<Bytes>, Infallible> {
@@ -120,7 +137,7 @@ fn log(entries: &[(ReplicaId, u64, Option<ReplicaId>)]) -> TestLog {
     let entry = |&(replica, seq, sender): &_| (Dot::new(replica, seq), sender);
     TestLog {
         entries: entries.iter().map(entry).collect(),
-        reads: Cell::new(0),
+        ..TestLog::default()
     }
 }
 
@@ -175,6 +192,21 @@ fn only_what_the_link_carries_and_the_target_lacks_is_sent() {
     assert_eq!(batch(&mut open(own, &log), &log, 1), "1:2");
     let all = hello(has, Carries::Everything, 1000);
     assert_eq!(batch(&mut open(all, &log), &log, 1), "3:1 1:2");
+}
+
+#[test]
+fn a_large_entry_is_read_only_to_be_sent_and_only_with_memory() {
+    let mut log = log(&[(C, 1, Some(C)), (C, 2, Some(C))]);
+    log.has_headers = true;
+    let mut source = open(hello(VersionVector::new(), Carries::OwnEntries, 1000), &log);
+    assert_eq!(batch(&mut source, &log, 1), "");
+    log.entries.push((Dot::new(A, 1), None));
+    log.lacks_memory = true;
+    assert_eq!(batch(&mut source, &log, 2), "");
+    assert_eq!(log.reads.get(), 0);
+    assert!(source.wakeup() > at(2).elapsed);
+    log.lacks_memory = false;
+    assert_eq!(batch(&mut source, &log, 3), "1:1");
 }
 
 #[test]
