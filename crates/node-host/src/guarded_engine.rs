@@ -138,6 +138,10 @@ impl Engine for Guarded<Arc<dyn Engine>> {
         }
     }
 
+    fn append_owned(&self, batch: Batch) -> Result<(), EngineError> {
+        self.health.call(|| self.engine.append_owned(batch))
+    }
+
     fn checkpoint(&self) -> Result<Arc<dyn Read>, EngineError> {
         self.health.guard(|| self.engine.checkpoint())
     }

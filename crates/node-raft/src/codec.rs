@@ -14,6 +14,7 @@ use openraft::{Entry, EntryPayload, LogId, Membership, StoredMembership, Vote};
 use serde::{Deserialize, Serialize};
 
 use super::member::RegionNode;
+use super::parts::Parts;
 use super::{Proposal, TypeConfig};
 
 type RaftEntry = openraft::type_config::alias::DefaultEntryOf<TypeConfig>;
@@ -83,18 +84,22 @@ pub(super) fn invalid(what: impl std::fmt::Display) -> io::Error {
 }
 
 pub(super) fn entry(entry: &RaftEntry) -> io::Result<Bytes> {
-    let (kind, payload) = match &entry.payload {
-        EntryPayload::Blank => (0, Bytes::new()),
+    entry_parts(entry).map(Parts::into_bytes)
+}
+
+pub(super) fn entry_parts(entry: &RaftEntry) -> io::Result<Parts> {
+    let (kind, payload): (u8, Parts) = match &entry.payload {
+        EntryPayload::Blank => (0, Parts::Whole(Bytes::new())),
         EntryPayload::Normal(proposal) => (1, proposal.bytes.clone()),
-        EntryPayload::Membership(membership) => (2, to_json(&membership_record(membership))?),
+        EntryPayload::Membership(membership) => {
+            (2, Parts::Whole(to_json(&membership_record(membership))?))
+        }
     };
-    let leader = &entry.log_id.leader_id;
-    let mut out = Vec::with_capacity(HEADER_BYTES + payload.len());
-    out.put_u8(kind);
-    out.put_u64_le(leader.term);
-    out.put_u64_le(leader.node_id);
-    out.put_slice(&payload);
-    Ok(out.into())
+    let leader: &LeaderId = &entry.log_id.leader_id;
+    let mut header: [u8; HEADER_BYTES] = [kind; HEADER_BYTES];
+    header[1..9].copy_from_slice(&u64::to_le_bytes(leader.term));
+    header[9..].copy_from_slice(&u64::to_le_bytes(leader.node_id));
+    Ok(payload.prefixed(&header))
 }
 
 pub(super) fn read_entry(index: u64, bytes: &Bytes) -> io::Result<RaftEntry> {

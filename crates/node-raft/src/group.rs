@@ -21,6 +21,7 @@ use atoll_store::raft_log::RaftLog;
 use super::access_replay::AccessReplay;
 use super::member::{RegionNode, RegionNodes};
 use super::network::Network;
+use super::oversized::Oversized;
 use super::quorum::Quorum;
 use super::recovery::Recovery;
 use super::rounds::Rounds;
@@ -59,6 +60,7 @@ pub struct Group {
     pub(super) appended: Arc<AtomicU64>,
     pub(super) streams: Streams,
     pub(super) log: Arc<RaftLog>,
+    pub(super) oversized: Arc<Oversized>,
     leadership: watch::Receiver<bool>,
     quorum: Quorum,
     reads: Arc<Rounds<Result<u64, NotCurrent>>>,
@@ -136,6 +138,7 @@ impl Group {
                 log_store::LogStore::open(Arc::clone(region.engine()), network.own_disk.clone())
                     .map_err(|e| e.to_string())?;
             let appended = Arc::clone(&log.appended);
+            let oversized = Arc::clone(&log.oversized);
             let (raft_log, vote_sync) = (Arc::clone(&log.log), log.vote_sync.clone());
             network.vote_sync = vote_sync.clone();
             let mut machine = StateMachine::open(
@@ -212,6 +215,7 @@ impl Group {
                 appended,
                 streams: Streams::default(),
                 log: raft_log,
+                oversized,
                 leadership,
                 quorum,
                 reads: Arc::default(),
@@ -457,6 +461,8 @@ impl Group {
         proposals: Vec<Proposal>,
     ) -> Result<Vec<Option<atoll_store::Outcome>>, String> {
         use openraft::errors::ClientWriteError::{ForwardToLeader, LogEntryDiscarded};
+        // While these exist, apply and the appends to followers share the caller's frames instead of reading the log.
+        let _shared = Vec::from_iter(proposals.iter().filter_map(Proposal::shared_command));
         let answers = self
             .raft
             .client_write_many(proposals, WriteOption::default())

@@ -6,6 +6,7 @@
 //! - `member`: who the nodes are, `changing`: how they change; `group`: this node's part in it, who leads, reads that are
 //!   current; `recovery`: whether it has its state again after a start; `disks`: whether the others have room; `watching`: how it stands
 //! - `log_store`, `state_machine`: what Raft keeps, `syncing`: when it is durable, `purging`: for how long; `codec`: its bytes
+//! - `oversized`, `parts`: how the largest commands get by with few copies
 //! - `snapshot`, `progress`, `spool`: the state on its way to a node; `replay`: the log of a damaged directory
 //! - `network`, `message`, `serve`: what nodes say to each other; `levels`: which level each can go on to
 //! - `append_stream`, `write_stream`, `frames`, `piggyback`, `rounds`: how they say it with fewer messages
@@ -36,6 +37,8 @@ pub mod member;
 mod message;
 pub mod network;
 pub mod observer;
+mod oversized;
+mod parts;
 mod piggyback;
 mod progress;
 pub mod proposer;
@@ -74,6 +77,7 @@ pub(crate) use state_machine::StateMachine;
 
 use atoll_node_host::telemetry::Application;
 use member::RegionNode;
+use parts::{COPIED_BYTES_MAX, Parts};
 
 openraft::declare_raft_types!(
     /// The types of a region's Raft group.
@@ -89,18 +93,31 @@ pub(crate) type Raft = openraft::Raft<TypeConfig, StateMachine>;
 /// A command on its way through the Raft log: as bytes for the disk, as it is for apply.
 #[derive(Debug, Clone)]
 pub struct Proposal {
-    bytes: Bytes,
+    bytes: Parts,
     command: Arc<Command>,
     applied: Application,
 }
 
 impl Proposal {
     pub fn new(command: Command) -> Self {
+        Proposal::encode(Arc::new(command))
+    }
+
+    fn encode(command: Arc<Command>) -> Self {
+        let bytes: Parts = match command.encode_shared(COPIED_BYTES_MAX) {
+            Some(parts) => Parts::join(&parts),
+            None => Parts::Whole(command.encode()),
+        };
         Proposal {
-            bytes: command.encode(),
-            command: Arc::new(command),
+            bytes,
+            command,
             applied: Application::default(),
         }
+    }
+
+    /// The command, if encoding it again copies little.
+    fn shared_command(&self) -> Option<Arc<Command>> {
+        matches!(self.bytes, Parts::Split(_)).then(|| Arc::clone(&self.command))
     }
 
     /// When it will have been applied.
@@ -111,7 +128,7 @@ impl Proposal {
     fn from_bytes(bytes: Bytes) -> Result<Self, StoreError> {
         let command = Arc::new(Command::decode(&bytes)?);
         Ok(Proposal {
-            bytes,
+            bytes: Parts::Whole(bytes),
             command,
             applied: Application::default(),
         })
@@ -120,6 +137,6 @@ impl Proposal {
 
 impl fmt::Display for Proposal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "a command of {} bytes", self.bytes.len())
+        write!(f, "a command of {} bytes", self.bytes.size())
     }
 }

@@ -8,7 +8,7 @@ use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use futures_util::{Stream, TryStreamExt, stream};
 use openraft::EntryPayload;
@@ -22,6 +22,8 @@ use atoll_core::Level;
 use atoll_store::engine::Engine;
 use atoll_store::raft_log::{RaftLog, RaftLogError};
 
+use super::oversized::{OVERSIZED_BYTES, Oversized};
+use super::parts::Parts;
 use super::vote_sync::VoteSync;
 use super::{TypeConfig, codec, syncing};
 use crate::chunks;
@@ -55,6 +57,9 @@ pub(super) struct LogStore {
     format: Level,
     pub(super) vote_sync: VoteSync,
     recent: Arc<Mutex<Recent>>,
+    pub(super) oversized: Arc<Oversized>,
+    /// Keeps the temporary copies of large reads and appends from adding up.
+    copying: Arc<Mutex<()>>,
     /// The index after the last entry above [`LARGE_BYTES`] that was appended since the start.
     small_from: Arc<AtomicU64>,
     syncs: mpsc::Sender<IOFlushed<TypeConfig>>,
@@ -67,6 +72,8 @@ impl LogStore {
         let log = Arc::new(RaftLog::open(Arc::clone(&engine))?);
         let syncs = syncing::start(&log, disk.clone());
         Ok(LogStore {
+            oversized: Arc::new(Oversized::new(Arc::clone(&engine), disk.work())),
+            copying: Arc::default(),
             engine,
             log,
             disk,
@@ -139,7 +146,7 @@ impl Recent {
 /// Bytes of its command.
 pub(super) fn size(entry: &Entry) -> usize {
     match &entry.payload {
-        EntryPayload::Normal(proposal) => proposal.bytes.len(),
+        EntryPayload::Normal(proposal) => proposal.bytes.size(),
         EntryPayload::Blank | EntryPayload::Membership(_) => 0,
     }
 }
@@ -183,7 +190,10 @@ impl LogStore {
     /// Reads or writes entries that start at `from`. If one may be large, another thread serves requests meanwhile.
     fn access<T>(&self, from: u64, call: impl FnOnce() -> T) -> T {
         if from < self.small_from.load(Ordering::Relaxed) {
-            self.disk.work().run_here(call)
+            self.disk.work().run_here(|| {
+                let _alone = self.copying.lock().unwrap_or_else(PoisonError::into_inner);
+                call()
+            })
         } else {
             call()
         }
@@ -202,9 +212,21 @@ impl LogStore {
             }
             return Ok(entries);
         }
+        if let Some(id) = self.oversized.id_at(from) {
+            return Ok(vec![Entry::new_blank(id)]);
+        }
+        let to: u64 = self.oversized.end_of_read(from, to);
         let records = self
             .access(from, || self.log.read_limited(from, to, PART_BYTES))
             .map_err(|e| io_error(&e))?;
+        // It was appended before the start.
+        if let Some((index, bytes)) = records.last()
+            && bytes.len() > OVERSIZED_BYTES
+            && codec::is_command(bytes)
+        {
+            self.oversized
+                .insert(codec::read_log_id_of_entry(*index, bytes)?, Weak::new());
+        }
         // Raft reads a membership entry before apply, to respond to whoever changed the nodes.
         let queued = records
             .iter()
@@ -236,7 +258,10 @@ impl LogStore {
             return Ok(queued);
         }
         let index = queued.log_id.index;
-        let stored = self.entries(index, index + 1, usize::MAX)?.pop();
+        let stored: Option<Entry> = match self.oversized.shared(index) {
+            Some(entry) => Some(entry),
+            None => self.entries(index, index + 1, usize::MAX)?.pop(),
+        };
         stored
             .filter(|stored| stored.log_id == queued.log_id)
             .ok_or_else(|| {
@@ -289,7 +314,14 @@ impl RaftLogReader<TypeConfig> for LogStore {
         start: u64,
         end: u64,
     ) -> Result<Vec<Entry>, io::Error> {
-        self.entries(start, end, PART_BYTES)
+        if start < end && self.oversized.id_at(start).is_some() {
+            if let Some(entry) = self.oversized.shared(start) {
+                return Ok(vec![entry]);
+            }
+            let _turn = self.oversized.turn().await;
+            return self.entries(start, start + 1, PART_BYTES);
+        }
+        self.entries(start, self.oversized.end_of_read(start, end), PART_BYTES)
     }
 
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + Send>(
@@ -361,16 +393,25 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         self.access(from, || -> io::Result<()> {
             let records = entries
                 .iter()
-                .map(|entry| Ok((entry.log_id.index, codec::entry(entry)?)));
+                .map(|entry| Ok((entry.log_id.index, codec::entry_parts(entry)?)));
             let records = records.collect::<io::Result<Vec<_>>>()?;
             self.disk
-                .guard_append(|| self.log.append_unsynced(&records))
+                .guard_append(|| self.log.append_parts(&records, Parts::as_slice))
                 .map_err(|e| io_error(&e))
         })?;
         self.appended.fetch_add(
             entries.iter().map(size).sum::<usize>() as u64,
             Ordering::Relaxed,
         );
+        for entry in &entries {
+            if let EntryPayload::Normal(proposal) = &entry.payload
+                && proposal.bytes.size() > OVERSIZED_BYTES
+            {
+                let command = proposal.shared_command().as_ref().map(Arc::downgrade);
+                self.oversized
+                    .insert(entry.log_id, command.unwrap_or_default());
+            }
+        }
         self.recent().remember(entries);
         let sent = self.syncs.send(callback).await;
         sent.map_err(|_| io::Error::other("the log sync task has stopped"))
@@ -378,12 +419,15 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn truncate_after(&mut self, last: Option<LogIdOf<TypeConfig>>) -> Result<(), io::Error> {
         self.recent().clear();
+        self.oversized
+            .retain(|index| last.is_some_and(|id| index <= id.index));
         self.disk
             .sync_here(|| self.log.truncate_after(last.map(|id| id.index)))
             .map_err(|e| io_error(&e))
     }
 
     async fn purge(&mut self, upto: LogIdOf<TypeConfig>) -> Result<(), io::Error> {
+        self.oversized.retain(|index| index > upto.index);
         self.log
             .purge_upto(upto.index, &codec::log_id(&upto)?)
             .map_err(|e| io_error(&e))
@@ -428,6 +472,68 @@ mod tests {
         assert!(log.recent().recall(0, 1).is_none());
         let queued = log.placeholders(0, 1).unwrap();
         assert!(matches!(queued[0].payload, EntryPayload::Membership(_)));
+    }
+
+    fn proposal(entry: &Entry) -> &Proposal {
+        let EntryPayload::Normal(proposal) = &entry.payload else {
+            panic!("not a command");
+        };
+        proposal
+    }
+
+    fn frame_address(parts: &Parts) -> usize {
+        parts.as_slice().last().unwrap().as_ptr().addr()
+    }
+
+    #[tokio::test]
+    async fn an_oversized_command_is_shared_while_proposed_and_read_from_the_log_afterwards() {
+        let engine: Arc<dyn Engine> = Arc::new(MemoryEngine::new());
+        let open = || LogStore::open(Arc::clone(&engine), DiskHealth::new(Work::Threads)).unwrap();
+        let (mut log, large) = (open(), entry(1, OVERSIZED_BYTES));
+        let (id, address) = (large.log_id, frame_address(&proposal(&large).bytes));
+        let command: Arc<Command> = proposal(&large).shared_command().unwrap();
+        let encoded: Bytes = command.encode();
+        log.append([entry(0, 9), large, entry(2, 9)], IOFlushed::noop())
+            .await
+            .unwrap();
+        assert_eq!(log.limited_get_log_entries(0, 3).await.unwrap().len(), 1);
+        let sent: Entry = log.limited_get_log_entries(1, 3).await.unwrap().remove(0);
+        for one in [sent, log.load(Entry::new_blank(id)).unwrap()] {
+            assert_eq!(frame_address(&proposal(&one).bytes), address);
+        }
+
+        drop(command);
+        assert!(log.oversized.shared(1).is_none());
+        let stored: Entry = log.load(Entry::new_blank(id)).unwrap();
+        assert!(proposal(&stored).bytes.as_slice()[0] == encoded);
+
+        let restarted: LogStore = open();
+        assert_eq!(restarted.placeholders(0, 3).unwrap().len(), 2);
+        assert_eq!(restarted.oversized.id_at(1), Some(id));
+        log.truncate_after(Some(entry(0, 9).log_id)).await.unwrap();
+        assert_eq!(log.oversized.id_at(1), None);
+    }
+
+    #[test]
+    fn an_append_shares_a_large_frame_and_decodes_to_the_same_entries() {
+        let entries: [Entry; 2] = [entry(0, 9), entry(1, RECENT_BYTES)];
+        let request = openraft::raft::AppendEntriesRequest::<TypeConfig> {
+            vote: VoteOf::<TypeConfig>::new(1, 1),
+            prev_log_id: None,
+            leader_commit: None,
+            entries: entries.to_vec(),
+        };
+        let parts: Parts =
+            crate::message::append(&request, crate::levels::LevelNote::default()).unwrap();
+        assert_eq!(
+            frame_address(&crate::frames::frame_parts(&parts)),
+            frame_address(&proposal(&entries[1]).bytes)
+        );
+        let (read, _) = crate::message::read_append(parts.into_bytes()).unwrap();
+        assert_eq!(read.entries.len(), 2);
+        for (read, sent) in read.entries.iter().zip(&entries) {
+            assert!(read.log_id == sent.log_id && proposal(read).command == proposal(sent).command);
+        }
     }
 
     #[tokio::test]

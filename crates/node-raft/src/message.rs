@@ -12,10 +12,13 @@ use openraft::raft::{
 use openraft::type_config::alias::{LeaderIdOf, LogIdOf, SnapshotMetaOf, VoteOf};
 use openraft::{LogId, Vote};
 use prost::Message;
+use prost::encoding::{WireType, encode_key, encode_varint};
 
 use super::TypeConfig;
 use super::codec::{self, invalid};
 use super::levels::LevelNote;
+use super::log_store;
+use super::parts::{COPIED_BYTES_MAX, Parts};
 
 type LeaderId = LeaderIdOf<TypeConfig>;
 
@@ -201,16 +204,35 @@ fn decoded<M: Message + Default>(bytes: Bytes) -> io::Result<M> {
 pub(super) fn append(
     request: &AppendEntriesRequest<TypeConfig>,
     level: LevelNote,
-) -> io::Result<Bytes> {
-    let entries = request.entries.iter().map(codec::entry);
-    Ok(encoded(&AppendPb {
+) -> io::Result<Parts> {
+    let mut message = AppendPb {
         vote: (&request.vote).into(),
         previous: log_id(request.prev_log_id.as_ref()),
         commit: log_id(request.leader_commit.as_ref()),
         first: request.entries.first().map_or(0, |e| e.log_id.index),
-        entries: entries.collect::<io::Result<_>>()?,
+        entries: Vec::new(),
         level: Some(level),
-    }))
+    };
+    let entries = request.entries.iter();
+    if request
+        .entries
+        .iter()
+        .all(|entry| log_store::size(entry) <= COPIED_BYTES_MAX)
+    {
+        message.entries = entries.map(codec::entry).collect::<io::Result<_>>()?;
+        return Ok(Parts::Whole(encoded(&message)));
+    }
+    // Fields may come in any order, so `AppendPb::entries` can follow the others.
+    let mut parts: Vec<Bytes> = vec![encoded(&message)];
+    for entry in entries {
+        let entry: Parts = codec::entry_parts(entry)?;
+        let mut field: Vec<u8> = Vec::new();
+        encode_key(5, WireType::LengthDelimited, &mut field);
+        encode_varint(entry.size() as u64, &mut field);
+        parts.push(field.into());
+        parts.extend(entry.into_chunks());
+    }
+    Ok(Parts::join(&parts))
 }
 
 pub(super) fn read_append(

@@ -32,6 +32,7 @@ use super::disks::Disks;
 use super::levels::NodeLevels;
 use super::member::RegionNode;
 use super::message::Head;
+use super::parts::Parts;
 use super::progress::{Progress, STALLED_AFTER};
 use super::purging::CatchingUp;
 use super::snapshot::{self, SnapshotData};
@@ -108,8 +109,8 @@ impl Network {
     }
 
     /// Counts an append and its entries. Each follower has one append in flight, which must not wait for a slower follower's.
-    pub(super) fn charge(&self, append: &[u8]) -> Reservation {
-        self.memory.charge(Pool::Replication, 2 * append.len())
+    pub(super) fn charge(&self, append_bytes: usize) -> Reservation {
+        self.memory.charge(Pool::Replication, 2 * append_bytes)
     }
 
     /// From now on, nodes are called where the region's log says that they are.
@@ -237,25 +238,42 @@ impl Neighbour {
     /// A follower may get an append twice, which changes nothing.
     async fn append(
         &mut self,
-        body: Bytes,
+        body: Parts,
         within: Duration,
     ) -> Result<Bytes, RPCError<TypeConfig>> {
         let now = Instant::now();
         if now >= self.calls_until {
             // Set beforehand, since Raft may give up this future.
             self.calls_until = now + CALLS_FOR;
-            let streamed = tokio::time::timeout(within, self.append_in_stream(body.clone())).await;
+            let streamed = tokio::time::timeout(within, self.append_in_stream(&body)).await;
             if let Some((answer, stream)) = streamed.map_err(|late| NetworkError::new(&late))? {
                 (self.appends, self.calls_until) = (Some(stream), now);
                 return Ok(answer);
             }
         }
-        Box::pin(self.call("append", body, within)).await
+        Box::pin(self.append_in_call(body, within)).await
     }
 
-    async fn append_in_stream(&mut self, body: Bytes) -> Option<(Bytes, AppendStream)> {
+    async fn append_in_call(&self, body: Parts, within: Duration) -> Called<Bytes> {
+        if let Parts::Whole(bytes) = body {
+            return self.call("append", bytes, within).await;
+        }
+        let path = format!("{PATH}append");
+        let (address, mut headers) = (self.address(), self.envelope.clone());
+        headers.insert(http::header::CONTENT_LENGTH, HeaderValue::from(body.size()));
+        let chunks: Vec<io::Result<Bytes>> = body.into_chunks().map(Ok).collect();
+        let chunks = futures_util::stream::iter(chunks);
+        let sent = self
+            .network
+            .peers
+            .upload(&address, &path, headers, chunks, within)
+            .await;
+        sent.map_err(|error| self.failed(&address, &error))
+    }
+
+    async fn append_in_stream(&mut self, body: &Parts) -> Option<(Bytes, AppendStream)> {
         let stream = match self.appends.take().filter(AppendStream::is_usable) {
-            Some(stream) => stream.send(&body),
+            Some(stream) => stream.send(body),
             None => {
                 let (address, envelope) = (self.address(), self.envelope.clone());
                 Box::pin(AppendStream::open(
@@ -315,11 +333,11 @@ impl RaftNetworkV2<TypeConfig> for Neighbour {
     ) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
         let body =
             message::append(&request, self.network.levels.note()).map_err(|e| unreadable(&e))?;
-        let mut within = option.hard_ttl() + time_for(body.len());
+        let mut within = option.hard_ttl() + time_for(body.size());
         if !request.entries.is_empty() {
             within += self.network.sync_allowance();
         }
-        let _memory = self.network.charge(&body);
+        let _memory = self.network.charge(body.size());
         let answer = self.append(body, within).await?;
         let (answer, full, level) =
             message::read_appended(answer, &request).map_err(|e| unreadable(&e))?;

@@ -97,7 +97,7 @@ pub(super) async fn append(
     body: Bytes,
 ) -> Result<Bytes, Unanswered> {
     group.admit_message().await?;
-    let _memory = group.network.charge(&body);
+    let _memory = group.network.charge(body.len());
     let (request, level) = message::read_append(body)?;
     group
         .network

@@ -22,6 +22,7 @@ use atoll_store::{Command, Group, Outcome, Region, StoreError};
 
 use super::codec::{self, Place};
 use super::log_store::LogStore;
+use super::oversized::OVERSIZED_BYTES;
 use super::snapshot::{self, SnapshotData};
 use super::{TypeConfig, log_store};
 use crate::published::Published;
@@ -99,13 +100,44 @@ impl StateMachine {
                 )));
             }
             next += entries.len() as u64;
+            let is_oversized: bool = entries
+                .iter()
+                .any(|entry| log_store::size(entry) > OVERSIZED_BYTES);
             let group = Vec::from_iter(entries.into_iter().map(|entry| (entry, None)));
             self.apply_with_room(group).await?;
+            if is_oversized {
+                self.log.oversized.flush().await;
+            }
             tokio::task::yield_now().await;
         }
         // Raft assumes that its initial state is on disk.
         let mut flush = self.get_snapshot_builder().await;
         flush.build_snapshot().await.map(drop)
+    }
+
+    /// A write with an enlarged allowance leaves no memory for an oversized command, so the two take turns.
+    async fn apply_in_turn(&mut self, next: Next) -> io::Result<()> {
+        let Next { group, oversized } = next;
+        let turn = match self.memory.enlarged_bytes(allowance_bytes(&group)) {
+            Some(_) => Some(self.log.oversized.turn().await),
+            None => None,
+        };
+        self.apply_with_room(group).await?;
+        drop(turn);
+        if let Some(queued) = oversized {
+            Box::pin(self.apply_oversized(*queued)).await?;
+        }
+        Ok(())
+    }
+
+    async fn apply_oversized(&mut self, queued: EntryResponder<TypeConfig>) -> io::Result<()> {
+        let (placeholder, responder) = queued;
+        let _turn = self.log.oversized.turn().await;
+        self.log.oversized.flush().await;
+        let entry = self.work.run_here(|| self.log.load(placeholder))?;
+        self.apply_with_room(vec![(entry, responder)]).await?;
+        self.log.oversized.flush().await;
+        Ok(())
     }
 
     /// Committed commands cannot be rejected, so they wait for memory and disk space.
@@ -287,16 +319,13 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     where
         Strm: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin + Send,
     {
-        let log = self.log.clone();
-        let loaded = entries
-            .map(|next| next.and_then(|(entry, responder)| Ok((log.load(entry)?, responder))));
-        let mut entries = loaded.fuse();
+        let mut entries = entries.fuse();
         loop {
-            let group = next_group(&mut entries).await?;
-            if group.is_empty() {
+            let next: Next = next_group(&self.log, &mut entries).await?;
+            if next.group.is_empty() && next.oversized.is_none() {
                 return Ok(());
             }
-            self.apply_with_room(group).await.inspect_err(|error| {
+            self.apply_in_turn(next).await.inspect_err(|error| {
                 tracing::error!(%error, "cannot update the stored state; stopping this node");
                 self.published.fail(error.to_string());
             })?;
@@ -372,17 +401,30 @@ fn allowance_bytes(group: &[EntryResponder<TypeConfig>]) -> usize {
     all.max().unwrap_or(0)
 }
 
+struct Next {
+    group: Vec<EntryResponder<TypeConfig>>,
+    /// The placeholder of an oversized command that follows the group.
+    oversized: Option<Box<EntryResponder<TypeConfig>>>,
+}
+
 /// What is there to be applied, as much as one group takes; nothing at the end.
-async fn next_group<T>(entries: &mut T) -> io::Result<Vec<EntryResponder<TypeConfig>>>
+async fn next_group<T>(log: &LogStore, entries: &mut T) -> io::Result<Next>
 where
     T: Stream<Item = io::Result<EntryResponder<TypeConfig>>> + Unpin,
 {
     let (mut group, mut bytes) = (Vec::new(), 0);
     let mut next = entries.next().await;
     while let Some(entry) = next {
-        let entry = entry?;
-        bytes += log_store::size(&entry.0);
-        group.push(entry);
+        let (queued, responder) = entry?;
+        if matches!(queued.payload, EntryPayload::Blank)
+            && log.oversized.id_at(queued.log_id.index).is_some()
+        {
+            let oversized = Some(Box::new((queued, responder)));
+            return Ok(Next { group, oversized });
+        }
+        let entry = log.load(queued)?;
+        bytes += log_store::size(&entry);
+        group.push((entry, responder));
         let is_full = group.len() == GROUP_COMMANDS || bytes >= GROUP_BYTES;
         next = if is_full {
             None
@@ -390,7 +432,10 @@ where
             entries.next().now_or_never().flatten()
         };
     }
-    Ok(group)
+    Ok(Next {
+        group,
+        oversized: None,
+    })
 }
 
 /// Flushes the state.

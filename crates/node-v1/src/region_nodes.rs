@@ -64,6 +64,11 @@ async fn raft(http: V1, Path(what): Path<String>, request: Request) -> Answer {
             body,
         )
         .await
+    } else if what == "append"
+        && let Some(bytes) = append_stream::oversized_bytes(&parts.headers)
+    {
+        append_stream::answer_oversized(&inner.raft().group, inner.raft().full_disk(), bytes, body)
+            .await
     } else {
         let body = whole(body).await?;
         serve::answer(&inner.raft().group, inner.raft().full_disk(), &what, body).await

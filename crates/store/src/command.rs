@@ -7,6 +7,7 @@ mod upkeep;
 
 use bytes::Bytes;
 use prost::Message;
+use prost::encoding::{WireType, encode_key, encode_varint};
 
 use atoll_core::drops::Dropping;
 use atoll_core::idempotency::Derived;
@@ -215,6 +216,42 @@ impl Command {
         out.push(FORMAT);
         message.encode(&mut out).expect("a Vec grows");
         out.into()
+    }
+
+    /// The bytes of [`Command::encode`] as parts that share the command's frames, if a frame exceeds `copied_bytes_max`.
+    #[must_use]
+    pub fn encode_shared(&self, copied_bytes_max: usize) -> Option<Vec<Bytes>> {
+        let Command::Remote {
+            now,
+            sender,
+            frames,
+        } = self
+        else {
+            return None;
+        };
+        if frames.iter().all(|frame| frame.size() <= copied_bytes_max) {
+            return None;
+        }
+        // Both `KindPb::Remote` and `RemotePb::frames` are field 3.
+        let field = |bytes: usize| -> Bytes {
+            let mut out: Vec<u8> = Vec::new();
+            encode_key(3, WireType::LengthDelimited, &mut out);
+            encode_varint(bytes as u64, &mut out);
+            out.into()
+        };
+        let head = RemotePb {
+            now: now.0,
+            sender: sender.0,
+            frames: Vec::new(),
+        };
+        let mut remote: Vec<Bytes> = vec![head.encode_to_vec().into()];
+        for frame in frames {
+            remote.extend([field(frame.size()), frame.bytes().clone()]);
+        }
+        let bytes: usize = remote.iter().map(Bytes::len).sum();
+        let mut parts: Vec<Bytes> = vec![Bytes::from_static(&[FORMAT]), field(bytes)];
+        parts.extend(remote);
+        Some(parts)
     }
 
     /// The level that it takes to read it.

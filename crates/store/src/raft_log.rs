@@ -76,6 +76,18 @@ impl RaftLog {
     /// # Errors
     /// As [`RaftLog::append`].
     pub fn append_unsynced(&self, entries: &[(u64, Bytes)]) -> Result<(), RaftLogError> {
+        self.append_parts(entries, std::slice::from_ref)
+    }
+
+    /// As [`RaftLog::append_unsynced`], for payloads that consist of `parts`.
+    ///
+    /// # Errors
+    /// As [`RaftLog::append`].
+    pub fn append_parts<T>(
+        &self,
+        entries: &[(u64, T)],
+        parts: fn(&T) -> &[Bytes],
+    ) -> Result<(), RaftLogError> {
         let Some((first, _)) = entries.first() else {
             return Ok(());
         };
@@ -83,7 +95,9 @@ impl RaftLog {
         let mut next = span.next.unwrap_or(*first);
         let bytes = entries
             .iter()
-            .map(|(_, payload)| ENTRY_KEY + FRAME_HEAD + payload.len())
+            .map(|(_, payload)| {
+                ENTRY_KEY + FRAME_HEAD + parts(payload).iter().map(Bytes::len).sum::<usize>()
+            })
             .sum();
         let mut batch = Batch::with_capacity(entries.len(), bytes);
         for (index, payload) in entries {
@@ -94,14 +108,14 @@ impl RaftLog {
                 });
             }
             let record = Record::Entry(*index);
-            batch.put_parts(
-                Family::Raft,
-                &record.key(),
-                &[&record.head(&[payload]), payload],
-            );
+            let mut value: Vec<&[u8]> = Vec::with_capacity(1 + parts(payload).len());
+            value.extend(parts(payload).iter().map(|part| &part[..]));
+            let head: [u8; FRAME_HEAD] = record.head(&value);
+            value.insert(0, &head);
+            batch.put_parts(Family::Raft, &record.key(), &value);
             next += 1;
         }
-        self.engine.append(&batch, false)?;
+        self.engine.append_owned(batch)?;
         let first = if span.next.is_none() {
             *first
         } else {

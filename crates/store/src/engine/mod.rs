@@ -221,6 +221,14 @@ pub trait Engine: Read {
     /// [`EngineError`]; whether the batch will be there after a restart is unknown then.
     fn append(&self, batch: &Batch, sync: bool) -> Result<(), EngineError>;
 
+    /// As [`Engine::append`] without a sync, but the batch's memory may be free before the engine takes its own.
+    ///
+    /// # Errors
+    /// As [`Engine::append`].
+    fn append_owned(&self, batch: Batch) -> Result<(), EngineError> {
+        self.append(&batch, false)
+    }
+
     /// A copy of all families but [`Family::Raft`] at one instant, which lives until it is dropped.
     ///
     /// Later writes do not show in it, and it may outlive the engine while the process lives. The Raft family

@@ -143,6 +143,10 @@ impl Engine for Cached {
         self.engine.append(batch, sync)
     }
 
+    fn append_owned(&self, batch: Batch) -> Result<(), EngineError> {
+        self.engine.append_owned(batch)
+    }
+
     fn checkpoint(&self) -> Result<Arc<dyn Read>, EngineError> {
         self.engine.checkpoint()
     }

@@ -134,6 +134,18 @@ impl RocksEngine {
         )
     }
 
+    fn write_logged(&self, batch: impl Borrow<Batch>) -> Result<(), EngineError> {
+        assert!(
+            batch.borrow().touches_only(Family::Raft),
+            "only the Raft family is appended to"
+        );
+        if batch.borrow().is_empty() {
+            return Ok(());
+        }
+        let write = |note| self.write(batch, note, &self.logged);
+        self.tail.append(&self.directory, write)
+    }
+
     fn write_unlogged(&self, batch: impl Borrow<Batch>) -> Result<(), EngineError> {
         assert!(
             !batch.borrow().touches(Family::Raft),
@@ -277,20 +289,17 @@ impl Engine for RocksEngine {
     }
 
     fn append(&self, batch: &Batch, sync: bool) -> Result<(), EngineError> {
-        assert!(
-            batch.touches_only(Family::Raft),
-            "only the Raft family is appended to"
-        );
-        if !batch.is_empty() {
-            let write = |note| self.write(batch, note, &self.logged);
-            self.tail.append(&self.directory, write)?;
-        }
+        self.write_logged(batch)?;
         if sync {
             self.tail
                 .sync(|| self.database.flush_wal(true))
                 .map_err(|error| self.error("sync", error))?;
         }
         Ok(())
+    }
+
+    fn append_owned(&self, batch: Batch) -> Result<(), EngineError> {
+        self.write_logged(batch)
     }
 
     fn checkpoint(&self) -> Result<Arc<dyn Read>, EngineError> {
