@@ -26,7 +26,7 @@ use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 
-pub use self::allowance::{Committed, with_margin, without_margin};
+pub use self::allowance::{AwaitingVotes, Committed, with_margin, without_margin};
 pub use self::backlog::Backlog;
 pub use self::plan::{Plan, Pool, STANDARD_BYTES};
 pub use self::reclaiming::Reclaimable;
@@ -55,6 +55,8 @@ struct Shared {
     granted_bytes: AtomicUsize,
     /// See [`Committed`].
     committed_bytes: AtomicUsize,
+    /// See [`AwaitingVotes`].
+    awaiting_votes: AtomicUsize,
     backlog_bytes: [AtomicUsize; Backlog::ALL.len()],
     connections: Mutex<CancellationToken>,
 }
@@ -135,6 +137,7 @@ impl MemoryBudget {
             overflow,
             granted_bytes: AtomicUsize::new(0),
             committed_bytes: AtomicUsize::new(0),
+            awaiting_votes: AtomicUsize::new(0),
             backlog_bytes: Default::default(),
             connections: Mutex::default(),
         }))

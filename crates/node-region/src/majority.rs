@@ -316,6 +316,7 @@ impl Consensus {
             return Err(not_now());
         }
         let most = self.host.config.limits.pending_writes;
+        let _awaiting = memory.is_some().then(|| self.host.memory.awaiting_votes());
         self.queue.write(request, memory, most, within).await
     }
 

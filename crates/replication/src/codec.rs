@@ -24,7 +24,7 @@ const RESUME: u8 = 4;
 const PRUNE: u8 = 5;
 const PING: u8 = 6;
 const WELCOME: u8 = 16;
-const BATCH: u8 = 17;
+pub(crate) const BATCH: u8 = 17;
 const HEARTBEAT: u8 = 18;
 const PONG: u8 = 19;
 const EPHEMERAL: u8 = 20;
@@ -355,7 +355,23 @@ fn pack_batch(batch: &Batch, zstd: &mut Zstd) -> Vec<u8> {
     .encode_to_vec()
 }
 
-fn unpack_batch(batch: pb::Batch, unzstd: &mut Unzstd) -> Result<Batch, BadLinkFrame> {
+/// The size of a batch's entries, according to the numbers at the start of its payload.
+pub(crate) fn declared_plain_bytes(mut payload: &[u8]) -> Option<usize> {
+    /// Field 4, as a varint.
+    const PLAIN_BYTES_KEY: u8 = 4 << 3;
+    loop {
+        let (&key, rest) = payload
+            .split_first()
+            .filter(|(key, _)| key.is_multiple_of(8))?;
+        payload = rest;
+        let value: usize = prost::decode_length_delimiter(&mut payload).ok()?;
+        if key == PLAIN_BYTES_KEY {
+            return Some(value);
+        }
+    }
+}
+
+pub(crate) fn unpack_batch(batch: pb::Batch, unzstd: &mut Unzstd) -> Result<Batch, BadLinkFrame> {
     let pb::Batch {
         min_reader,
         codec,

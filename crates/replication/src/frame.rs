@@ -11,7 +11,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use prost::Message;
 
 use crate::codec;
-use crate::message::{Downstream, LINK_VERSION, READER, Upstream};
+use crate::message::{Batch, Downstream, LINK_VERSION, READER, Upstream};
 
 /// Largest payload, packed and unpacked. The largest request (16 MiB) becomes one entry with room to spare.
 pub const FRAME_BYTES_MAX: usize = 64 << 20;
@@ -21,6 +21,10 @@ pub const COMPRESS_FROM_BYTES: usize = 4096;
 pub const LINK_HEADER_BYTES: usize = 12;
 const MAGIC: [u8; 2] = *b"AL";
 const ZSTD_LEVEL: i32 = 1;
+/// Covers the numbers that precede the entries of a batch.
+const BATCH_PREFIX_BYTES: usize = 32;
+/// A decoder gives up its buffer after a larger frame.
+const KEPT_BYTES_MAX: usize = 512 << 10;
 
 /// Bytes on a link that cannot be read. The link stops; the name says who has to act.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -121,10 +125,40 @@ pub(crate) fn first(bytes: &[u8]) -> Option<(u8, &[u8])> {
     is_valid.then_some((kind, payload))
 }
 
+/// Consecutive, unchecked bytes of the frame of a large batch. [`read_batch`] reads all parts together.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Part {
+    /// The first part starts with the header.
+    pub bytes: Bytes,
+    /// The size of all parts together.
+    pub frame_bytes: usize,
+    /// The size of the batch after decompression, and at least that of its payload.
+    pub plain_bytes: usize,
+    /// Zero in the last part.
+    pub remaining_bytes: usize,
+}
+
+/// Checks and decompresses the whole frame of a batch.
+///
+/// # Errors
+/// [`BadLinkFrame`].
+pub fn read_batch(mut frame: Bytes) -> Result<Batch, BadLinkFrame> {
+    let (kind, _) = first(&frame).ok_or(BadLinkFrame::Checksum)?;
+    if kind != codec::BATCH {
+        return Err(BadLinkFrame::UnknownType(kind));
+    }
+    frame.advance(LINK_HEADER_BYTES);
+    codec::unpack_batch(read(frame)?, &mut Unzstd::default())
+}
+
 /// Reads frames of one direction from chunks of any size.
 pub struct Decoder<M> {
     buffer: BytesMut,
     unzstd: Unzstd,
+    /// Larger batches are passed on in parts.
+    pub(crate) whole_bytes_max: Option<usize>,
+    /// The sizes of the batch that is being passed on.
+    passing: Option<Part>,
     message: PhantomData<fn() -> M>,
 }
 
@@ -141,6 +175,8 @@ impl<M: LinkMessage> Decoder<M> {
         Decoder {
             buffer: BytesMut::new(),
             unzstd: Unzstd::default(),
+            whole_bytes_max: None,
+            passing: None,
             message: PhantomData,
         }
     }
@@ -156,7 +192,43 @@ impl<M: LinkMessage> Decoder<M> {
 
     /// Whether bytes follow the last frame that was read.
     pub(crate) fn has_unread(&self) -> bool {
-        !self.buffer.is_empty()
+        !self.buffer.is_empty() || self.passing.is_some()
+    }
+
+    /// What has arrived of a large batch. Call [`Decoder::next`] only after this has returned `None`.
+    pub(crate) fn next_part(&mut self) -> Option<Part> {
+        if self.buffer.is_empty() {
+            return None;
+        }
+        let mut sizes: Part = self.passing.take().or_else(|| self.large_batch())?;
+        let length: usize = sizes.remaining_bytes.min(self.buffer.len());
+        sizes.remaining_bytes -= length;
+        let part = Part {
+            bytes: self.buffer.split_to(length).freeze(),
+            ..sizes
+        };
+        self.passing = (part.remaining_bytes > 0).then_some(sizes);
+        Some(part)
+    }
+
+    /// An empty part, if the buffer starts with a large batch. [`Decoder::next`] reports invalid headers and sizes.
+    fn large_batch(&self) -> Option<Part> {
+        let bytes_max: usize = self.whole_bytes_max?;
+        let (header, payload) = self.buffer.split_at_checked(LINK_HEADER_BYTES)?;
+        let mut fields: &[u8] =
+            header.strip_prefix(&[MAGIC[0], MAGIC[1], LINK_VERSION, codec::BATCH])?;
+        let length = fields.get_u32_le() as usize;
+        let prefix: &[u8] = payload.get(..length.min(BATCH_PREFIX_BYTES))?;
+        let plain_bytes: usize = codec::declared_plain_bytes(prefix).unwrap_or(0).max(length);
+        if plain_bytes <= bytes_max || plain_bytes > FRAME_BYTES_MAX {
+            return None;
+        }
+        Some(Part {
+            bytes: Bytes::new(),
+            frame_bytes: LINK_HEADER_BYTES + length,
+            plain_bytes,
+            remaining_bytes: LINK_HEADER_BYTES + length,
+        })
     }
 
     /// Removes the bytes after the last frame that was read.
@@ -198,6 +270,9 @@ impl<M: LinkMessage> Decoder<M> {
             return Ok(None);
         }
         let mut payload = self.buffer.split_to(whole).freeze();
+        if whole > KEPT_BYTES_MAX {
+            self.buffer = BytesMut::from(&self.buffer[..]);
+        }
         payload.advance(LINK_HEADER_BYTES);
         if crc32c::crc32c(&payload) != sum {
             return Err(BadLinkFrame::Checksum);

@@ -19,12 +19,17 @@ use crate::message::{Batch, Carries, Heartbeat, Resume, Upstream, Want};
 use crate::room::{Gap, Item, Room, first_missing};
 use crate::routes::{Routes, Told};
 
+/// How long parked batches can delay the restart of their link, which would send them again.
+const PARKED_RESUME_AFTER: Duration = Duration::from_secs(30);
+
 #[derive(Debug)]
 struct Link {
     sender: ReplicaId,
     /// Entries that came and are neither applied nor lost, and their bytes.
     queued: usize,
     queued_bytes: usize,
+    /// See [`Inbox::set_parked`].
+    parked_bytes: usize,
     consumed: u64,
     /// Since when it lost entries for want of room: what is early is not kept until it resumes.
     behind_since: Option<Duration>,
@@ -106,6 +111,7 @@ impl Inbox {
                 sender,
                 queued: 0,
                 queued_bytes: 0,
+                parked_bytes: 0,
                 consumed: 0,
                 behind_since: None,
                 lost: 0,
@@ -130,6 +136,21 @@ impl Inbox {
     /// Bytes arrived on a link, and may have left a batch unfinished. Call this before passing on the messages in those bytes.
     pub fn on_bytes(&mut self, link: LinkId, bytes: usize, is_mid_batch: bool, now: Duration) {
         self.hedging.on_bytes(link, bytes as u64, is_mid_batch, now);
+        // The link stays busy, so that no request is repeated whose response may be parked.
+        let parked_bytes: usize = self.parked_bytes(link);
+        self.hedging.on_batch(link, parked_bytes, now);
+    }
+
+    /// Sets the size of the batches that have arrived on a link, but wait for memory before [`Inbox::on_batch`].
+    pub fn set_parked(&mut self, link: LinkId, bytes: usize, now: Duration) {
+        if let Some(state) = self.links.get_mut(&link) {
+            state.parked_bytes = bytes;
+            self.hedging.on_batch(link, bytes, now);
+        }
+    }
+
+    fn parked_bytes(&self, link: LinkId) -> usize {
+        self.links.get(&link).map_or(0, |state| state.parked_bytes)
     }
 
     /// Records a link's shortest recent round trip.
@@ -472,6 +493,9 @@ impl Inbox {
             let Some(since) = state.behind_since else {
                 continue;
             };
+            if state.parked_bytes > 0 && now < since + PARKED_RESUME_AFTER {
+                continue;
+            }
             if is_room || now.saturating_sub(since) >= self.limits.ask_interval {
                 state.behind_since = None;
                 state.consumed += std::mem::take(&mut state.lost);
@@ -503,6 +527,11 @@ impl Inbox {
         let mut helpers: BTreeMap<ReplicaId, Option<LinkId>> = BTreeMap::new();
         for gap in &mut gaps {
             if let Some(carrier) = self.busy_carrier(gap, now) {
+                if self.parked_bytes(carrier) > 0 {
+                    // A second copy would wait for the same memory.
+                    helpers.insert(gap.origin, None);
+                    continue;
+                }
                 if !self.links.contains_key(&gap.link) {
                     let mut having = self.routes.having(Dot::new(gap.origin, gap.from));
                     gap.link = having.find(|link| *link != carrier).unwrap_or(gap.link);
@@ -579,11 +608,13 @@ impl Inbox {
         self.links.get(&link).map_or(0, |l| l.consumed)
     }
 
-    /// Entries that a link brought since it was opened and that are not applied yet, and their bytes.
+    /// Entries that a link brought since it was opened and that are not applied yet, and their bytes. Parked batches count only as bytes.
     #[must_use]
     pub fn queued(&self, link: LinkId) -> (usize, usize) {
         let link = self.links.get(&link);
-        link.map_or((0, 0), |link| (link.queued, link.queued_bytes))
+        link.map_or((0, 0), |link| {
+            (link.queued, link.queued_bytes + link.parked_bytes)
+        })
     }
 
     /// Entries that wait for others, and their bytes.

@@ -20,7 +20,7 @@ use self::compression::{Compressor, Decompressor};
 use self::delta::{History, PLAIN_BYTES_MAX};
 use self::tradeoff::Tradeoff;
 use self::window::Window;
-use crate::frame::{self, BadLinkFrame, COMPRESS_FROM_BYTES, Decoder, LinkMessage};
+use crate::frame::{self, BadLinkFrame, COMPRESS_FROM_BYTES, Decoder, LinkMessage, Part};
 
 /// The frame type that ends the plain frames, in either direction.
 const SWITCH: u8 = 128;
@@ -86,6 +86,8 @@ pub enum Input<M> {
     Message(M),
     /// For [`Sender::on_signal`] at the same end of the link.
     Signal(Signal),
+    /// Only after [`Receiver::split_batches_above`].
+    Part(Part),
 }
 
 /// A message between the two multiplexers.
@@ -304,6 +306,13 @@ impl<M: LinkMessage> Receiver<M> {
         self.batches.decompress_with(Box::new(run));
     }
 
+    /// Passes on larger batches in parts as they arrive, without buffering or decompressing them.
+    pub fn split_batches_above(&mut self, plain_bytes: usize) {
+        // A batch of any size can compress well enough for the control stream.
+        self.control.whole_bytes_max = Some(plain_bytes);
+        self.batches.whole_bytes_max = Some(plain_bytes);
+    }
+
     /// Adds bytes from the connection.
     pub fn push(&mut self, chunk: &[u8]) {
         if self.decompressor.is_some() {
@@ -329,6 +338,9 @@ impl<M: LinkMessage> Receiver<M> {
         };
         loop {
             for decoder in [&mut self.control, &mut self.batches] {
+                if let Some(part) = decoder.next_part() {
+                    return Ok(Some(Input::Part(part)));
+                }
                 if let Some(message) = decoder.next()? {
                     return Ok(Some(Input::Message(message)));
                 }
@@ -362,6 +374,9 @@ impl<M: LinkMessage> Receiver<M> {
     }
 
     fn next_plain(&mut self) -> Result<Option<Input<M>>, BadLinkFrame> {
+        if let Some(part) = self.batches.next_part() {
+            return Ok(Some(Input::Part(part)));
+        }
         match self.batches.next() {
             Err(BadLinkFrame::UnknownType(SWITCH)) => {
                 self.records = self.batches.take_unread();

@@ -14,6 +14,8 @@ use super::{
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long clients can delay a committed write. They may be slow, or waiting for apply themselves.
 const COMMITTED_WAIT: Duration = Duration::from_secs(30);
+/// After so many polls outside apply, a consensus write is assumed to wait for votes, and not for its own commit.
+const IDLE_POLLS: usize = 10;
 /// A write has already reserved up to this multiple of its logged size. Very short Redis arguments come closest.
 const RESERVED_PER_BYTE: usize = 128;
 
@@ -24,6 +26,16 @@ pub struct Committed(MemoryBudget);
 impl Drop for Committed {
     fn drop(&mut self) {
         self.0.0.committed_bytes.store(0, Relaxed);
+    }
+}
+
+/// Marks an enlarged write that needs the votes of other regions, which can be queued behind a large entry.
+#[must_use]
+pub struct AwaitingVotes(MemoryBudget);
+
+impl Drop for AwaitingVotes {
+    fn drop(&mut self) {
+        self.0.0.awaiting_votes.fetch_sub(1, Relaxed);
     }
 }
 
@@ -104,6 +116,38 @@ impl MemoryBudget {
             self.await_spare(bytes, command_bytes, WAIT).await;
         }
         committed
+    }
+
+    /// Reserves memory for a large entry of another region, in turn with enlarged allowances. Keeps new large requests out, and waits
+    /// up to [`WAIT`] for those that have begun. Cancel-safe.
+    pub async fn reserve_replicated(&self, bytes: usize) -> Reservation {
+        let reservation: Reservation = tokio::select! {
+            biased;
+            reservation = self.reserve(Pool::Apply, bytes) => reservation,
+            () = self.until_turn_awaits_votes() => self.charge(Pool::Apply, bytes),
+        };
+        self.await_spare(bytes, 0, WAIT).await;
+        // A write can outlive its proposer's turn. The entry could not be applied before that write anyway.
+        while self.0.committed_bytes.load(Relaxed) > 0 {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        reservation
+    }
+
+    /// Lets large entries overtake an enlarged write while that write is not being applied.
+    pub fn awaiting_votes(&self) -> AwaitingVotes {
+        self.0.awaiting_votes.fetch_add(1, Relaxed);
+        AwaitingVotes(self.clone())
+    }
+
+    async fn until_turn_awaits_votes(&self) {
+        let mut polls: usize = 0;
+        while polls < IDLE_POLLS {
+            tokio::time::sleep(POLL_INTERVAL).await;
+            let is_idle: bool = self.0.awaiting_votes.load(Relaxed) > 0
+                && self.0.committed_bytes.load(Relaxed) == 0;
+            polls = if is_idle { polls + 1 } else { 0 };
+        }
     }
 
     /// Like [`MemoryBudget::reserve`], but also waits while a write's allowance leaves too little. Cancel-safe.

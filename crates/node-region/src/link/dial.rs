@@ -5,17 +5,20 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{Semaphore, mpsc, watch};
 
 use atoll_client::link::{self, LinkError, LinkStream};
 use atoll_core::RegionName;
 use atoll_replication::backoff::Backoff;
 use atoll_replication::delivery::LinkId;
 use atoll_replication::message::Downstream;
-use atoll_replication::mux::{Input, Receiver};
+use atoll_replication::mux::{Input, Receiver, Signal};
 
+use super::spool::{Spool, Spooled};
+use super::turn;
 use crate::node::LocalRegion;
 use crate::peers::board::{Phase, Trouble};
+use atoll_node_host::surroundings::Work;
 use atoll_node_host::tls::{self, NodeTls, Side};
 use atoll_node_host::traffic::Purpose;
 
@@ -59,7 +62,14 @@ pub(crate) enum Event {
 pub(crate) struct Received {
     pub(super) bytes: usize,
     pub(super) is_mid_batch: bool,
-    pub(super) inputs: Vec<Input<Downstream>>,
+    pub(super) inputs: Vec<Arrival>,
+}
+
+/// Something that has arrived completely.
+pub(super) enum Arrival {
+    Signal(Signal),
+    Message(Downstream),
+    LargeBatch(Spooled),
 }
 
 /// Why a link's connection ended.
@@ -79,6 +89,8 @@ pub(crate) struct Dial {
     pub(crate) events: mpsc::Sender<Event>,
     pub(crate) wanted: watch::Receiver<bool>,
     pub(crate) seed: u64,
+    /// See [`Spool::fallback`].
+    pub(crate) fallback: Arc<Semaphore>,
     /// The node that leads the region, as one that does not has just said. Caught by whole nodes in the simulator
     /// (seeds 6 and 7) while it was not asked for: a leader that was added later was never found.
     pub(crate) leader: Option<String>,
@@ -193,6 +205,27 @@ impl Dial {
         }
     }
 
+    /// `None` until a large batch is complete.
+    fn assemble(&self, input: Input<Downstream>, spool: &mut Spool) -> Option<Arrival> {
+        match input {
+            Input::Signal(signal) => Some(Arrival::Signal(signal)),
+            Input::Message(message) => Some(Arrival::Message(message)),
+            Input::Part(part) => spool
+                .push(&part, |bytes| self.has_disk_for(bytes))
+                .map(Arrival::LargeBatch),
+        }
+    }
+
+    /// Whether a file of this size may begin, or, with `None`, continue.
+    fn has_disk_for(&self, new_bytes: Option<usize>) -> bool {
+        let raft = &self.node.raft;
+        matches!(self.node.host.surroundings.work, Work::Threads)
+            && raft.has_reserve()
+            && new_bytes.is_none_or(|bytes| {
+                raft.full_disk().is_none() && raft.lacks_room_for(bytes).is_none()
+            })
+    }
+
     /// Reads frames until the connection ends; answers with why.
     async fn read(
         &mut self,
@@ -213,6 +246,15 @@ impl Dial {
         let mut receiver = Box::<Receiver<Downstream>>::default();
         let work = self.node.host.surroundings.work;
         receiver.decompress_with(move |bytes, decompress| work.run_sized(bytes, decompress));
+        if let Some(bytes) = turn::small_bytes_max(&self.node.host.memory) {
+            receiver.split_batches_above(bytes);
+        }
+        let mut spool = Box::new(Spool::new(
+            self.node.host.config.data.clone(),
+            work,
+            self.node.host.memory.clone(),
+            Arc::clone(&self.fallback),
+        ));
         let opened = Event::Opened {
             from: from(),
             link,
@@ -250,7 +292,11 @@ impl Dial {
                     has_responded = true;
                     receiver.push(&chunk);
                     decoded = std::iter::from_fn(|| receiver.next_input().transpose())
-                        .try_for_each(|input| input.map(|input| received.inputs.push(input)));
+                        .try_for_each(|input| {
+                            input.map(|input| {
+                                received.inputs.extend(self.assemble(input, &mut spool));
+                            })
+                        });
                     received.is_mid_batch = receiver.is_mid_batch();
                 }
                 Ok(Some(Err(error))) => return Ended::Broken(self.told(&error)),

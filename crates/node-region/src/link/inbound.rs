@@ -19,13 +19,15 @@ use atoll_replication::inbox::Inbox;
 use atoll_replication::knowledge::Revisions;
 use atoll_replication::membership::Joining;
 use atoll_replication::message::{Ack, Batch, Carries, Downstream, Heartbeat, Pong, Upstream};
-use atoll_replication::mux::{Input, Sender, Signal};
+use atoll_replication::mux::{Sender, Signal};
 use atoll_replication::proof::Proofs;
 
-use super::dial::{Event, Received};
+use super::dial::{Arrival, Event, Received};
 use super::measuring::Meter;
+use super::parking::Parking;
 use super::proposing::{NotApplied, UnderWay, end_of};
 use super::pulls::Pulls;
+use super::turn::Turn;
 use crate::node::LocalRegion;
 use crate::peers::Proved;
 use atoll_node_host::config::AskAfter;
@@ -66,6 +68,8 @@ pub(crate) struct Inbound {
     /// Whose links these are.
     pub(super) incarnation: Incarnation,
     pub(super) inbox: Inbox,
+    pub(super) parking: Parking,
+    pub(super) turn: Turn,
     encoder: Encoder,
     pub(super) pulls: Pulls,
     events: mpsc::Receiver<Event>,
@@ -91,6 +95,8 @@ impl Inbound {
         Inbound {
             incarnation,
             inbox: inbox(&node),
+            parking: Parking::default(),
+            turn: Turn::new(node.host.memory.clone(), node.host.surroundings.work),
             encoder: Encoder::new(),
             pulls: Pulls::new(Arc::clone(&node), to_here),
             events,
@@ -118,6 +124,7 @@ impl Inbound {
                 led = leads;
                 self.take_over(leads);
             }
+            self.pass_turn();
             self.propose();
             self.speak();
             let sleep = self.until_next();
@@ -139,9 +146,16 @@ impl Inbound {
                 }
                 ended = end_of(&mut self.under_way) => {
                     self.under_way = None;
+                    self.turn.on_proposal_end();
                     self.note_applied();
                     if let Err(why) = ended {
                         self.propose_again(&why);
+                    }
+                }
+                unpacked = self.turn.granted() => {
+                    self.note_applied();
+                    if let Some(batch) = unpacked {
+                        self.unpark(batch);
                     }
                 }
                 changed = self.leads.changed() => if changed.is_err() { return },
@@ -162,6 +176,7 @@ impl Inbound {
     }
 
     fn propose_again(&mut self, why: &NotApplied) {
+        self.turn.release();
         let after = match why {
             NotApplied::NotLeading => CONFIRMED_EVERY,
             NotApplied::Failed(_) => {
@@ -183,6 +198,11 @@ impl Inbound {
         self.under_way = None;
         self.retry_at = None;
         self.inbox = inbox(&self.node);
+        self.parking = Parking::default();
+        self.turn = Turn::new(
+            self.node.host.memory.clone(),
+            self.node.host.surroundings.work,
+        );
         self.proofs = Proofs::default();
         self.node.peers.prove(Proved::default());
         if leads {
@@ -293,15 +313,16 @@ impl Inbound {
                 return;
             };
             match input {
-                Input::Signal(Signal::Switch) => {
+                Arrival::Signal(Signal::Switch) => {
                     open.sender.switch();
                     self.inbox.allow_speed_tests(link);
                 }
-                Input::Signal(Signal::PaddingEnd) => {
+                Arrival::Signal(Signal::PaddingEnd) => {
                     self.inbox.on_speed_test_end(link, now.elapsed);
                 }
-                Input::Signal(signal) => open.sender.on_signal(signal, now.elapsed),
-                Input::Message(message) => self.hear(from, link, message, now),
+                Arrival::Signal(signal) => open.sender.on_signal(signal, now.elapsed),
+                Arrival::Message(message) => self.hear(from, link, message, now),
+                Arrival::LargeBatch(frame) => self.park(from, link, frame),
             }
         }
         self.note_alive(from, link, now);
@@ -328,7 +349,10 @@ impl Inbound {
         match message {
             Downstream::Welcome(welcome) => self.welcomed(from, welcome, now),
             Downstream::Batch(_) if self.incarnation.is_copying => {}
-            Downstream::Batch(batch) => self.receive(from, link, &batch, now),
+            Downstream::Batch(batch) => match self.parking.pass(link, batch) {
+                Some(batch) => self.receive(from, link, &batch, now),
+                None => self.count_parked(from, link),
+            },
             Downstream::Heartbeat(heartbeat) => self.beaten(from, link, &heartbeat, now),
             Downstream::Pong(pong) => self.timed(from, &pong, now),
             Downstream::Ephemeral(messages) => {
@@ -339,7 +363,7 @@ impl Inbound {
         }
     }
 
-    fn receive(&mut self, from: &RegionName, link: LinkId, batch: &Batch, now: Now) {
+    pub(super) fn receive(&mut self, from: &RegionName, link: LinkId, batch: &Batch, now: Now) {
         if let Some(why) = self.why_too_new(batch) {
             return self.refuse(from, why.into());
         }

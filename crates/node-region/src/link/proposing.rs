@@ -17,7 +17,7 @@ use atoll_node_raft::Proposal;
 use atoll_node_raft::chunks;
 
 /// Bytes of entries proposed at once.
-const PROPOSAL_BYTES: usize = 1 << 20;
+pub(super) const PROPOSAL_BYTES: usize = 1 << 20;
 
 /// A proposal under way: its end.
 pub(super) type UnderWay = Pin<Box<dyn Future<Output = Result<(), NotApplied>> + Send>>;
@@ -46,6 +46,16 @@ impl Inbound {
         let bytes_max = self.proposal_bytes();
         if bytes_max == 0 || self.node.rollback.has_unrecorded_rollback() {
             self.retry_at = Some(self.now() + atoll_replication::cadence::TICK);
+            self.turn.stall(self.inbox.ready().1);
+            return;
+        }
+        // A large entry exceeds `bytes_max`, so it is proposed alone.
+        let next_bytes: usize = self
+            .inbox
+            .peek_ready()
+            .next()
+            .map_or(0, |(_, frame)| frame.size());
+        if !self.turn.begin_proposal(next_bytes) {
             return;
         }
         let ready = self.inbox.take_ready(bytes_max);
@@ -58,6 +68,11 @@ impl Inbound {
             .iter()
             .any(|entry| chunks::is_long(entry.frame.size()));
         let bytes: usize = ready.iter().map(|entry| entry.frame.size()).sum();
+        let unreserved_bytes: usize = if self.turn.is_large(next_bytes) {
+            0
+        } else {
+            bytes
+        };
         let memory = self.node.host.memory.clone();
         let paced = may_have_chunks.then(|| Arc::clone(&self.node));
         let mut backlog = Backlog::new();
@@ -76,7 +91,7 @@ impl Inbound {
             if let Some(node) = paced {
                 node.room_for_chunks().await;
             }
-            let _memory = memory.reserve(Pool::Replication, bytes).await;
+            let _memory = memory.reserve(Pool::Replication, unreserved_bytes).await;
             while !backlog.is_empty() {
                 let proposals: Vec<Proposal> = work.run_sized(bytes, || {
                     backlog

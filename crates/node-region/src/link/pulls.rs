@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::mpsc;
+use tokio::sync::{Semaphore, mpsc};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use atoll_api::http::{Connectivity, ConnectivityState};
@@ -18,6 +18,7 @@ use atoll_replication::report::Connection;
 
 use super::bypass::DirectLinks;
 use super::dial::{Dial, Event};
+use super::spool::Spool;
 use crate::node::LocalRegion;
 use crate::peers::declared::Declared;
 
@@ -25,6 +26,7 @@ use crate::peers::declared::Declared;
 pub(crate) struct Pulls {
     node: Arc<LocalRegion>,
     events: mpsc::Sender<Event>,
+    fallback: Arc<Semaphore>,
     healer: Option<Healer>,
     pub(super) direct: DirectLinks,
     running: BTreeMap<RegionName, Running>,
@@ -49,6 +51,7 @@ impl Pulls {
         Pulls {
             node,
             events,
+            fallback: Spool::fallback(),
             healer: None,
             direct: DirectLinks::default(),
             running: BTreeMap::new(),
@@ -123,6 +126,7 @@ impl Pulls {
                 events: self.events.clone(),
                 wanted,
                 seed: rand::random(),
+                fallback: Arc::clone(&self.fallback),
                 leader: None,
             };
             let ends = stop.clone().drop_guard();

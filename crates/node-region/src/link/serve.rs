@@ -200,6 +200,7 @@ async fn converse(
                 while let Some(input) = receiver.next_input().map_err(|e| e.to_string())? {
                     match input {
                         Input::Message(message) => hear(node, &mut source, &mut sender, &mut clock, message)?,
+                        Input::Part(_) => return Err("the target sent a batch".into()),
                         Input::Signal(Signal::Mark) => return Err("the target requested an echo".into()),
                         Input::Signal(signal) => sender.on_signal(signal, node.host.clock.elapsed()),
                     }

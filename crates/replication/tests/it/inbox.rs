@@ -614,3 +614,22 @@ fn a_busy_relay_that_lacks_the_entries_delays_no_request() {
     inbox.on_bytes(FROM_A, 4000, true, ms(0));
     assert_eq!(wants(&mut inbox, 50), [(FROM_B, 1, 5)]);
 }
+
+#[test]
+fn a_parked_dependency_is_not_requested_and_returns_no_credit() {
+    let mut inbox = inbox(InboxLimits::default());
+    let asks = |said: &[(LinkId, Upstream)]| {
+        said.iter()
+            .any(|(_, message)| matches!(message, Upstream::Want(_)))
+    };
+    inbox.set_parked(FROM_A, 40 << 20, ms(0));
+    give(&mut inbox, FROM_B, &[entry(B, 1, &[(A, 1)])], 0);
+    for second in 1..10 {
+        inbox.on_bytes(FROM_A, 50, false, ms(second * 1000));
+        assert!(!asks(&inbox.say(ms(second * 1000))));
+    }
+    assert_eq!(inbox.queued(FROM_A), (0, 40 << 20));
+    assert_eq!(inbox.consumed(FROM_A), 0);
+    inbox.close(FROM_A);
+    assert!(asks(&inbox.say(ms(10_000))));
+}

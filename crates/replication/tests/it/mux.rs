@@ -134,6 +134,7 @@ fn batches_and_control_messages_each_keep_their_order_across_the_switch() {
                 while let Some(input) = at_target.next_input().unwrap() {
                     match input {
                         Input::Message(message) => received.push(message),
+                        Input::Part(_) => panic!("no parts were requested"),
                         Input::Signal(signal) => target.on_signal(signal, now),
                     }
                 }
@@ -271,7 +272,7 @@ fn saturate(before: (u64, u64), after: (u64, u64)) -> (u64, u64) {
                 Input::Message(Downstream::Heartbeat(beat)) if is_measured => {
                     longest_ms = longest_ms.max(ms - beat.source_ms);
                 }
-                Input::Signal(_) | Input::Message(_) => {}
+                Input::Signal(_) | Input::Message(_) | Input::Part(_) => {}
             }
         }
         while echoes.pop_front_if(|due_ms| *due_ms <= ms).is_some() {
