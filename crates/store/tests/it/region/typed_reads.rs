@@ -9,12 +9,12 @@ use atoll_core::intent::Action;
 use atoll_core::types::mixed::Reply;
 use atoll_core::{Level, UpdateDelete};
 use atoll_dice::Dice;
-use atoll_store::Command;
 use atoll_store::engine::{Direction, EngineError, Family, Read, Visit};
 use atoll_store::mixed::Space;
+use atoll_store::{Command, Outcome};
 
 use super::commands::{at, intent, ops};
-use super::deferred_deletes::has_slices;
+use super::deferred_deletes::{has_slices, write};
 use super::engines::Seat;
 use super::large::regions_with;
 use super::redis_clients::batch;
@@ -196,7 +196,11 @@ fn play(regions: &mut Regions, place: usize, ms: u64, dice: &mut Dice) {
             return;
         }
     };
-    regions.write(place, ms, &intents);
+    let (_, outcome) = write(regions, place, ms, &intents);
+    assert!(
+        matches!(&outcome, Outcome::Written(results) if results[0].is_ok()),
+        "{outcome:?}"
+    );
 }
 
 /// The replies, and the tags for `WATCH`. `None` if a read fails.
