@@ -21,6 +21,8 @@ use crate::routes::{Routes, Told};
 
 /// How long parked batches can delay the restart of their link, which would send them again.
 const PARKED_RESUME_AFTER: Duration = Duration::from_secs(30);
+/// How long an arriving dependency can delay a restart. Until then, the link has no credit to deliver that dependency itself.
+const AWAITED_RESUME_AFTER: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
 struct Link {
@@ -35,6 +37,8 @@ struct Link {
     behind_since: Option<Duration>,
     /// Bytes of entries lost: given back as credit when it resumes, so that it does not go on in vain.
     lost: u64,
+    /// The dependency of a lost entry that exceeds the whole room, and would be lost again without it.
+    awaited: Option<Dot>,
     /// Whether it has not said yet what it has: it brings that first.
     is_new: bool,
 }
@@ -115,6 +119,7 @@ impl Inbox {
                 consumed: 0,
                 behind_since: None,
                 lost: 0,
+                awaited: None,
                 is_new: true,
             },
         );
@@ -302,6 +307,11 @@ impl Inbox {
             }
             Some(missing) => {
                 received.waiting += 1;
+                if item.frame.size() > self.limits.waiting_bytes
+                    && let Some(state) = self.links.get_mut(&link)
+                {
+                    state.awaited = Some(missing);
+                }
                 self.room.hold(item, dependencies, missing);
             }
         }
@@ -496,8 +506,19 @@ impl Inbox {
             if state.parked_bytes > 0 && now < since + PARKED_RESUME_AFTER {
                 continue;
             }
+            if let Some(dot) = state.awaited
+                && now < since + AWAITED_RESUME_AFTER
+                && !self.scheduled.covers(dot)
+                && self
+                    .routes
+                    .carriers(dot)
+                    .any(|other| other != link && self.hedging.is_busy(other, now))
+            {
+                continue;
+            }
             if is_room || now.saturating_sub(since) >= self.limits.ask_interval {
                 state.behind_since = None;
+                state.awaited = None;
                 state.consumed += std::mem::take(&mut state.lost);
                 state.is_new = true;
                 self.routes.resume(link);

@@ -10,7 +10,7 @@ use atoll_core::wire::{self, EntryFrame};
 use atoll_core::{Dot, Entry, Operation, VersionVector};
 
 /// Bytes of other entries that are applied while a disk stays full.
-const OTHER_BYTES_MAX: usize = 4 << 20;
+pub const OTHER_BYTES_MAX: usize = 4 << 20;
 
 /// The state of one period with a full disk.
 #[derive(Debug, Default)]

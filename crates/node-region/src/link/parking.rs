@@ -96,12 +96,13 @@ impl Inbound {
         queue.retain(|parked| self.source_of(parked.link).is_some());
         self.parking.0 = queue;
         let is_available: bool = self.turn.is_free() || self.turn.is_unused();
-        if !is_available
-            || self
+        // On a full disk, a ready entry may be waiting for a parked delete.
+        let is_needed: bool = !self.turn.awaits_delete(self.inbox.ready().1)
+            && self
                 .inbox
                 .peek_ready()
-                .any(|(_, frame)| self.turn.is_large(frame.size()))
-        {
+                .any(|(_, frame)| self.turn.is_large(frame.size()));
+        if !is_available || is_needed {
             return;
         }
         self.turn.release();

@@ -12,6 +12,7 @@ use tokio::time::Instant;
 use atoll_node_host::memory::{MemoryBudget, Pool, Reservation};
 use atoll_node_host::surroundings::Work;
 use atoll_replication::message::Batch;
+use atoll_replication::reserve::OTHER_BYTES_MAX;
 
 use super::proposing::PROPOSAL_BYTES;
 use super::spool::Spooled;
@@ -153,6 +154,11 @@ impl Turn {
         self.release();
     }
 
+    /// Whether the ready entries are stalled, and few enough for a full disk to apply them before a delete.
+    pub(super) fn awaits_delete(&self, ready_bytes: usize) -> bool {
+        self.stalled.bytes() > 0 && ready_bytes <= OTHER_BYTES_MAX
+    }
+
     /// Releases the turn if it is unused.
     pub(super) fn release(&mut self) {
         if !self.is_unused() {
@@ -206,6 +212,17 @@ mod tests {
         turn.stall(ENTRY_BYTES);
         assert!(second.await.is_ok());
         assert_eq!(memory.reserved_bytes(Pool::Replication), ENTRY_BYTES);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_stalled_entry_lets_a_delete_within_reach_be_loaded() {
+        let (_memory, mut turn) = limited();
+        assert!(turn.is_large(3 * MIB) && !turn.awaits_delete(3 * MIB));
+        turn.stall(3 * MIB);
+        assert!(turn.awaits_delete(3 * MIB));
+        assert!(!turn.awaits_delete(ENTRY_BYTES));
+        assert!(!turn.begin_proposal(3 * MIB));
+        assert!(!turn.awaits_delete(3 * MIB));
     }
 
     #[tokio::test(start_paused = true)]

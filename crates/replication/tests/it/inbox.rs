@@ -633,3 +633,28 @@ fn a_parked_dependency_is_not_requested_and_returns_no_credit() {
     inbox.close(FROM_A);
     assert!(asks(&inbox.say(ms(10_000))));
 }
+
+#[test]
+fn an_entry_larger_than_the_room_is_not_sent_again_while_its_dependency_arrives() {
+    let resumes = |inbox: &mut Inbox, at: u64| -> bool {
+        inbox.on_bytes(FROM_A, 4000, true, ms(at));
+        let said: Vec<(LinkId, Upstream)> = inbox.say(ms(at));
+        said.iter()
+            .any(|one| matches!(one, (FROM_B, Upstream::Resume(_))))
+    };
+    for (arrives, at) in [(true, 1001), (false, 5000)] {
+        let mut inbox = inbox(InboxLimits {
+            waiting_bytes: 1,
+            ..InboxLimits::default()
+        });
+        inbox.set_parked(FROM_A, 40 << 20, ms(0));
+        give(&mut inbox, FROM_B, &[entry(B, 1, &[(A, 1)])], 0);
+        assert!(!resumes(&mut inbox, 0));
+        assert!(!resumes(&mut inbox, 1000));
+        if arrives {
+            give(&mut inbox, FROM_A, &[entry(A, 1, &[])], at);
+        }
+        assert!(resumes(&mut inbox, at));
+        assert!(inbox.consumed(FROM_B) > 0);
+    }
+}
