@@ -33,6 +33,8 @@ const USED_FOR: Duration = Duration::from_secs(2);
 const IDLE_AFTER: Duration = Duration::from_secs(3);
 /// How long an oversized append waits unread. The leader waits longer, so its retries never fill the connection's window.
 const TURN_WITHIN: Duration = Duration::from_secs(15);
+/// How long a received append keeps the turn while Raft does not respond.
+const APPENDED_WITHIN: Duration = Duration::from_secs(5);
 
 /// The leader's end.
 pub(super) struct AppendStream {
@@ -164,14 +166,27 @@ async fn append_oversized(
     frames: &mut Frames,
     chunks: &mut BodyDataStream,
 ) -> Result<Bytes, Unanswered> {
-    let (message, _turn) = receive_in_turn(&group.oversized, frames, chunks).await?;
+    let (message, turn) = receive_in_turn(&group.oversized, frames, chunks).await?;
     let _memory = group
         .network
         .memory
         .charge(Pool::Replication, message.len());
-    let appended: Bytes = serve::append(group, full, message).await?;
+    let (appended, _turn) = await_raft(turn, Box::pin(serve::append(group, full, message))).await;
+    let appended: Bytes = appended?;
     group.oversized.flush().await;
     Ok(appended)
+}
+
+/// Releases the turn if Raft is slow. Raft can be waiting for apply or for a reader of the log, which can be waiting for the turn.
+async fn await_raft<T>(
+    turn: OwnedMutexGuard<()>,
+    mut response: impl Future<Output = T> + Unpin,
+) -> (T, Option<OwnedMutexGuard<()>>) {
+    if let Ok(output) = tokio::time::timeout(APPENDED_WITHIN, &mut response).await {
+        return (output, Some(turn));
+    }
+    drop(turn);
+    (response.await, None)
 }
 
 /// Flow control keeps the message at the leader during the wait. Heartbeats have their own stream.
@@ -209,6 +224,15 @@ mod tests {
     use atoll_store::engine::MemoryEngine;
 
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn an_append_releases_the_turn_only_if_raft_is_blocked() {
+        let oversized = Oversized::new(Arc::new(MemoryEngine::new()), Work::Threads);
+        let ((), kept) = await_raft(oversized.turn().await, std::future::ready(())).await;
+        let blocked = await_raft(kept.unwrap(), Box::pin(oversized.turn()));
+        let (_applying, kept) = tokio::time::timeout(TURN_WITHIN, blocked).await.unwrap();
+        assert!(kept.is_none());
+    }
 
     #[tokio::test(start_paused = true)]
     async fn an_append_stays_unread_while_apply_has_the_turn() {

@@ -62,6 +62,8 @@ pub(super) struct LogStore {
     copying: Arc<Mutex<()>>,
     /// The index after the last entry above [`LARGE_BYTES`] that was appended since the start.
     small_from: Arc<AtomicU64>,
+    /// The lowest index that was appended since the start. Any earlier entry may be oversized.
+    known_from: Arc<AtomicU64>,
     syncs: mpsc::Sender<IOFlushed<TypeConfig>>,
     /// Bytes of the commands appended since the start.
     pub(super) appended: Arc<AtomicU64>,
@@ -81,6 +83,7 @@ impl LogStore {
             vote_sync: VoteSync::default(),
             recent: Arc::default(),
             small_from: Arc::default(),
+            known_from: Arc::new(AtomicU64::new(u64::MAX)),
             syncs,
             appended: Arc::default(),
         })
@@ -182,7 +185,9 @@ impl LogStore {
                 .map_err(|e| io_error(&e))?;
             records
                 .iter()
-                .map(|(index, bytes)| codec::read_entry(*index, bytes))
+                .map(|(index, bytes)| {
+                    codec::read_entry(*index, bytes).inspect(|entry| self.oversized.share(entry))
+                })
                 .collect()
         })
     }
@@ -314,12 +319,17 @@ impl RaftLogReader<TypeConfig> for LogStore {
         start: u64,
         end: u64,
     ) -> Result<Vec<Entry>, io::Error> {
-        if start < end && self.oversized.id_at(start).is_some() {
+        let may_be_oversized: bool = start < self.known_from.load(Ordering::Relaxed)
+            || self.oversized.id_at(start).is_some();
+        if start < end && may_be_oversized {
             if let Some(entry) = self.oversized.shared(start) {
                 return Ok(vec![entry]);
             }
             let _turn = self.oversized.turn().await;
-            return self.entries(start, start + 1, PART_BYTES);
+            return match self.oversized.shared(start) {
+                Some(entry) => Ok(vec![entry]),
+                None => self.entries(start, self.oversized.end_of_read(start, end), PART_BYTES),
+            };
         }
         self.entries(start, self.oversized.end_of_read(start, end), PART_BYTES)
     }
@@ -390,6 +400,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
                 .store(large.log_id.index + 1, Ordering::Relaxed);
         }
         let from = entries.first().map_or(u64::MAX, |entry| entry.log_id.index);
+        self.known_from.fetch_min(from, Ordering::Relaxed);
         self.access(from, || -> io::Result<()> {
             let records = entries
                 .iter()
@@ -438,6 +449,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
     use bytes::Bytes;
+    use futures_util::FutureExt as _;
 
     use atoll_core::{ReplicaId, Timestamp};
     use atoll_node_host::surroundings::Work;
@@ -506,11 +518,29 @@ mod tests {
         assert!(log.oversized.shared(1).is_none());
         let stored: Entry = log.load(Entry::new_blank(id)).unwrap();
         assert!(proposal(&stored).bytes.as_slice()[0] == encoded);
+        let again: Entry = log.limited_get_log_entries(1, 3).await.unwrap().remove(0);
+        assert!(Arc::ptr_eq(
+            &proposal(&again).command,
+            &proposal(&stored).command
+        ));
 
-        let restarted: LogStore = open();
+        let mut restarted: LogStore = open();
+        let applying = restarted.oversized.turn().await;
+        assert!(
+            restarted
+                .limited_get_log_entries(1, 3)
+                .now_or_never()
+                .is_none()
+        );
+        drop(applying);
+        assert_eq!(
+            restarted.limited_get_log_entries(1, 3).await.unwrap().len(),
+            1
+        );
         assert_eq!(restarted.placeholders(0, 3).unwrap().len(), 2);
         assert_eq!(restarted.oversized.id_at(1), Some(id));
         log.truncate_after(Some(entry(0, 9).log_id)).await.unwrap();
+        log.oversized.share(&stored);
         assert_eq!(log.oversized.id_at(1), None);
     }
 

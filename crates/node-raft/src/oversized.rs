@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
+use bytes::Bytes;
 use openraft::EntryPayload;
 use openraft::entry::RaftEntry as _;
 use openraft::type_config::alias::{DefaultEntryOf, LogIdOf};
@@ -15,6 +16,7 @@ use atoll_node_host::surroundings::Work;
 use atoll_store::Command;
 use atoll_store::engine::{Engine, EngineError};
 
+use super::parts::COPIED_BYTES_MAX;
 use super::{Proposal, TypeConfig};
 
 /// Above the largest request, so in practice only the entries of other regions exceed it.
@@ -60,7 +62,24 @@ impl Oversized {
         next.map_or(to, |(index, _)| to.min(*index))
     }
 
-    /// The entry at `index`, if the command that this node proposed is still in memory.
+    /// Lets other readers use an entry that was read from the disk, unless it has been truncated since.
+    pub(crate) fn share(&self, entry: &Entry) {
+        if let EntryPayload::Normal(proposal) = &entry.payload
+            && proposal.bytes.size() > OVERSIZED_BYTES
+            && let Some(parts) = proposal.command.encode_shared(COPIED_BYTES_MAX)
+            // Encoding it again would drop the fields of a later release.
+            && parts.iter().map(Bytes::len).sum::<usize>() == proposal.bytes.size()
+        {
+            let mut known = self.known();
+            if let Some((id, command)) = known.get_mut(&entry.log_id.index)
+                && *id == entry.log_id
+            {
+                *command = Arc::downgrade(&proposal.command);
+            }
+        }
+    }
+
+    /// The entry at `index`, if its proposer or another reader still has the command in memory.
     pub(crate) fn shared(&self, index: u64) -> Option<Entry> {
         let (id, command) = self.known().get(&index).cloned()?;
         let proposal: Proposal = Proposal::encode(command.upgrade()?);
