@@ -248,7 +248,7 @@ pub(super) mod tests {
                         match input {
                             Input::Part(part) => frames.extend(spool.push(&part, |_| true)),
                             Input::Signal(Signal::Mark) => {
-                                sender.on_signal(Signal::Echo, Duration::ZERO)
+                                sender.on_signal(Signal::Echo, Duration::ZERO);
                             }
                             Input::Signal(_) => {}
                             Input::Message(_) => panic!("a large batch was decompressed"),
