@@ -32,16 +32,18 @@ def largest_write(routes: Routes, shrink: int, nodes: list[Node]) -> Workloads:
     load += [redis(["SET", "medium", bytes(400_000)]), web("PUT", "/v1/collections/register/keys/medium", "v" * 400_000)] * 10
     load += [web("GET", "/v1/collections/register/keys/0"), redis(["EVAL", "return #string.rep('x', 1000000)", 0])] * 2
     upload = b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$2000000\r\n" + bytes(1_900_000)
-
+    origins = nodes[:3]
     value = redis(["SET", "incompressible", random.Random(1).randbytes(7_800_000 // shrink)])
 
     def replicate(node: Node) -> bool:
-        """Each other region of the same size writes an entry of almost 48 MiB."""
-        origins = [other for other in nodes if other.region != node.region and other.limit_mib == node.limit_mib]
-        with ThreadPoolExecutor(1 + len(origins)) as threads:
+        with ThreadPoolExecutor(len(origins)) as threads:
             write = begin_write(threads, node, shrink)
-            entries = [threads.submit(copy_value, origin) for origin in origins]
+            entries = [threads.submit(largest_entry(origin.region), origin) for origin in origins[1:]]
         return write.result() and all(entry.result() for entry in entries)
+
+    def conflict(_node: Node) -> bool:
+        with ThreadPoolExecutor(len(origins)) as threads:
+            return all(threads.map(write_until_served, origins))
 
     def send(node: Node) -> bool:
         with ThreadPoolExecutor(1 + len(load)) as threads, contextlib.ExitStack() as stalled:
@@ -61,6 +63,7 @@ def largest_write(routes: Routes, shrink: int, nodes: list[Node]) -> Workloads:
 
     yield "redis:sets with the largest allowance, beside the largest entries", Prepared(itertools.chain(setup, [value]), replicate)
     yield "redis:sets with the largest allowance, beside stalled clients", send
+    yield "redis:keys COPY with the largest entries, in conflict", conflict
 
 
 def begin_write(threads: ThreadPoolExecutor, node: Node, shrink: int) -> Future[bool]:
@@ -71,8 +74,14 @@ def begin_write(threads: ThreadPoolExecutor, node: Node, shrink: int) -> Future[
     return write
 
 
-def copy_value(node: Node) -> bool:
-    return redis(["MULTI"], *(["COPY", "incompressible", f"{node.region}{time.time_ns()}.{n}"] for n in range(6)), ["EXEC"])(node)
+def largest_entry(prefix: str) -> Request:
+    """A short transaction whose log entry has almost 48 MiB."""
+    return redis(["MULTI"], *(["COPY", "incompressible", f"{prefix}{n}"] for n in range(6)), ["EXEC"])
+
+
+def write_until_served(node: Node) -> bool:
+    """All regions write the same keys, and then keys of their own."""
+    return all(any(largest_entry(prefix)(node) for _ in range(20)) for prefix in ("shared", f"{node.region}-own"))
 
 
 def repeat(request: Request, node: Node, is_done: Callable[[], bool]) -> None:

@@ -169,7 +169,7 @@ def last_cells(nodes: list[Node], began: float, problems: list[str]) -> list[obj
 
 def wait_for_replication(nodes: list[Node]) -> None:
     """Entries arrive in causal order, so a region that has a new key has the origin's earlier writes."""
-    for origin in nodes[:2]:
+    for origin in nodes[:3]:
         path = f"/v1/collections/probe/keys/{time.time_ns()}"
         wait_until(partial(web("PUT", path, 1), origin), nodes)
         for node in nodes:
