@@ -3,7 +3,7 @@
 //! - `bucket`: objects in a folder or on a `server`; `variables`: its credentials and key
 //! - `seal`: what is around each object; `layout`: their names and contents; `coverage`: which moments are complete
 //! - `archive`: an opened archive; `claim`: whose it is
-//! - `write` adds entries, `whole` copies of the state; `audit` finds what is missing, `prune` takes away
+//! - `write` adds entries in its `turn`, `whole` copies of the state; `audit` finds what is missing, `prune` takes away
 //! - `replay` reads a moment, and `cut` finds where it ends; `later` reads what came after, `verify` reads all
 
 mod archive;
@@ -21,6 +21,7 @@ mod seal;
 mod server;
 #[cfg(test)]
 mod tests;
+mod turn;
 mod variables;
 mod verify;
 mod whole;
@@ -32,5 +33,6 @@ pub use coverage::{Hearing, Round};
 pub use error::ArchiveError;
 pub use later::KeysWritten;
 pub use replay::{Replay, Wanted};
+pub use turn::{Turn, Turns, hold_briefly};
 pub use variables::Variables;
 pub use write::{BackedUp, Writer};

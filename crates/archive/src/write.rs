@@ -13,13 +13,14 @@ use tokio::time::Instant;
 
 use atoll_api::manifest::{ArchiveService, BackupName, Moment};
 use atoll_core::{Level, RegionName, ReplicaId, VersionVector, wire};
-use atoll_store::engine::{Engine, Read};
+use atoll_store::engine::{Engine, HUGE_VALUE_BYTES, Read};
 use atoll_store::{StoreError, log, query, restore};
 
 use crate::archive::{Archive, Progress, vector};
 use crate::coverage::{HEARD_WITHIN_MS, Round};
 use crate::error::{ArchiveError, aside, unless_damaged};
 use crate::layout::{self, LATEST, Latest, Point, Segment};
+use crate::turn::{Turn, Turns, hold_briefly};
 use crate::whole::Copying;
 
 /// Bytes of entries in a segment; the last one may go beyond.
@@ -31,6 +32,8 @@ const LATEST_EVERY: Duration = Duration::from_millis(1100);
 pub struct Writer {
     /// Where it writes.
     pub archive: Archive,
+    /// Called before each segment is read from the log.
+    pub turns: Option<Turns>,
     pub(crate) engine: Arc<dyn Engine>,
     pub(crate) region: RegionName,
     /// The number of the last segment.
@@ -86,6 +89,7 @@ impl Writer {
         let archived = last.as_ref().map(|last| vector(&name, &last.to));
         Ok(Writer {
             archive,
+            turns: None,
             engine,
             region,
             number,
@@ -232,6 +236,10 @@ impl Writer {
         wanted: &VersionVector,
     ) -> Result<bool, ArchiveError> {
         while let Some(last) = self.last.clone() {
+            let turn: Option<Turn> = match &self.turns {
+                Some(turns) => Some(turns(self.archived.clone()).await),
+                None => None,
+            };
             let (engine, from) = (Arc::clone(&self.engine), self.archived.clone());
             let (declared, now) = (last.collections.clone(), round.clone());
             let last = Segment {
@@ -249,7 +257,9 @@ impl Writer {
             }
             self.latest.coverage.clone_from(&segment.coverage);
             if !segment.frames.is_empty() || segment.collections != declared {
-                self.append(segment, level).await?;
+                let is_huge: bool = segment.frames.len() > HUGE_VALUE_BYTES;
+                let turn: Option<Turn> = turn.filter(|_| is_huge);
+                hold_briefly(turn, Box::pin(self.append(segment, level))).await?;
             }
             if is_at_end {
                 return Ok(true);

@@ -48,7 +48,9 @@ impl Data {
         &self,
         after: u64,
     ) -> Result<(Vec<RootWrite>, Option<u64>), DataError> {
+        let turn = self.node().raft().reading_turn(after + 1).await;
         self.run(move |data| {
+            let _turn = turn;
             let (mut writes, mut last, mut bytes) = (Vec::new(), None, 0);
             let mut visit = |arrival: Arrival| {
                 if let Ok(entry) = wire::decode_entry(&arrival.frame) {

@@ -38,7 +38,9 @@ impl Data {
             .published
             .arrival()
             .saturating_sub(ENTRIES_MAX);
+        let turn = self.node().raft().reading_turn(from).await;
         self.run(move |data| {
+            let _turn = turn;
             let (mut lists, mut bytes) = (Removals::new(), 0);
             let mut visit = |arrival: Arrival| {
                 if arrival.frame.len() <= ENTRY_BYTES_MAX

@@ -3,6 +3,7 @@
 //! A header is known before its entry is published. Headers can be missing, and a reader then loads the entry.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -14,14 +15,21 @@ use atoll_store::{Arrival, Region};
 
 /// Larger entries have a header.
 pub const LARGE_BYTES: usize = 1 << 20;
+/// The assumed size of an entry that this node has not seen since its start.
+pub(crate) const UNKNOWN_BYTES: usize = 48 << 20;
 const HEADERS_MAX: usize = 1024;
 const READ_AT_START: u64 = 16;
 /// How long links wait for the memory to send an entry. A link to a stalled region may be holding that memory.
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
-/// By arrival index.
 #[derive(Default)]
-pub struct LargeEntries(Mutex<BTreeMap<u64, Header>>);
+pub struct LargeEntries {
+    /// By arrival index.
+    headers: Mutex<BTreeMap<u64, Header>>,
+    /// An entry up to this index can be huge without having a header. 0 if there is none.
+    unknown_through: AtomicU64,
+    unknown_waits_since: Mutex<Option<Duration>>,
+}
 
 #[derive(Clone, Copy)]
 pub struct Header {
@@ -37,11 +45,13 @@ impl LargeEntries {
     /// Reads the entries that links need first after a start, while nothing else uses memory.
     pub(crate) fn read(region: &Region) -> LargeEntries {
         let (large, applied) = (LargeEntries::default(), region.applied());
+        large.reset(region);
         if applied.log_bytes <= HUGE_VALUE_BYTES as u64 || region.recovery().is_under_way() {
             return large;
         }
         let log = LogReader::new(region.engine().clone());
         let from: u64 = applied.arrival.saturating_sub(READ_AT_START) + 1;
+        large.unknown_through.store(from - 1, Ordering::Relaxed);
         // A reader that needs an unreadable entry reports the error.
         let _ = log.read(from, &mut |arrival: Arrival| {
             large.add(&arrival);
@@ -81,7 +91,34 @@ impl LargeEntries {
         }
     }
 
+    /// Discards all headers, because the log was replaced.
+    pub(crate) fn reset(&self, region: &Region) {
+        let applied = region.applied();
+        let last: u64 = if applied.log_bytes > HUGE_VALUE_BYTES as u64 {
+            applied.arrival
+        } else {
+            0
+        };
+        self.unknown_through.store(last, Ordering::Relaxed);
+        self.headers().clear();
+    }
+
+    fn is_unknown(&self, index: u64) -> bool {
+        index.max(1) <= self.unknown_through.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn may_have_huge_from(&self, index: u64) -> bool {
+        self.is_unknown(index)
+            || self
+                .headers()
+                .range(index..)
+                .any(|(_, one)| one.bytes > HUGE_VALUE_BYTES)
+    }
+
     pub(crate) fn remove_through(&self, index: u64) {
+        if !self.is_unknown(index.saturating_add(1)) {
+            self.unknown_through.store(0, Ordering::Relaxed);
+        }
         let mut headers = self.headers();
         while headers.keys().next().is_some_and(|first| *first <= index) {
             headers.pop_first();
@@ -111,7 +148,7 @@ impl LargeEntries {
         let mut headers = self.headers();
         let huge = headers.get_mut(&index);
         let Some(header) = huge.filter(|one| one.bytes > HUGE_VALUE_BYTES) else {
-            return true;
+            return !self.is_unknown(index) || self.may_send_unknown(memory, now);
         };
         let total: usize = memory.plan().request_bytes_max();
         let used: usize =
@@ -120,8 +157,22 @@ impl LargeEntries {
             || now >= *header.waits_since.get_or_insert(now) + WAIT_MAX
     }
 
+    /// Most of these entries are small, so they share one wait, and only apply delays them.
+    fn may_send_unknown(&self, memory: &MemoryBudget, now: Duration) -> bool {
+        let mut since = self
+            .unknown_waits_since
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let total: usize = memory.plan().request_bytes_max();
+        if memory.reserved_bytes(Pool::Apply) <= total.saturating_sub(2 * UNKNOWN_BYTES) {
+            *since = None;
+            return true;
+        }
+        now >= *since.get_or_insert(now) + WAIT_MAX
+    }
+
     fn headers(&self) -> MutexGuard<'_, BTreeMap<u64, Header>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.headers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -167,6 +218,22 @@ mod tests {
             });
         }
         large
+    }
+
+    #[test]
+    fn an_unknown_entry_counts_as_huge_until_it_is_truncated() {
+        let memory = MemoryBudget::new(Plan::new(None, Some(256 << 20)));
+        let large = LargeEntries::default();
+        large.unknown_through.store(5, Ordering::Relaxed);
+        large.remove_through(4);
+        assert!(large.may_have_huge_from(5) && !large.may_have_huge_from(6));
+        assert!(large.may_send(5, &memory, Duration::ZERO));
+        let _entry = memory.charge(Pool::Apply, 135 << 20);
+        assert!(large.may_send(6, &memory, Duration::ZERO));
+        assert!(!large.may_send(5, &memory, Duration::ZERO));
+        assert!(large.may_send(5, &memory, WAIT_MAX));
+        large.remove_through(5);
+        assert!(!large.may_have_huge_from(0));
     }
 
     #[test]

@@ -6,7 +6,7 @@
 //! - `member`: who the nodes are, `changing`: how they change; `group`: this node's part in it, who leads, reads that are
 //!   current; `recovery`: whether it has its state again after a start; `disks`: whether the others have room; `watching`: how it stands
 //! - `log_store`, `state_machine`: what Raft keeps, `syncing`: when it is durable, `purging`: for how long; `codec`: its bytes
-//! - `oversized`, `parts`: how the largest commands get by with few copies
+//! - `oversized`, `parts`, `reading_turn`: how the largest commands get by with few copies
 //! - `snapshot`, `progress`, `spool`: the state on its way to a node; `replay`: the log of a damaged directory
 //! - `network`, `message`, `serve`: what nodes say to each other; `levels`: which level each can go on to
 //! - `append_stream`, `write_stream`, `frames`, `piggyback`, `rounds`: how they say it with fewer messages
@@ -46,6 +46,7 @@ pub mod published;
 pub mod purging;
 mod quorum;
 mod rates;
+pub mod reading_turn;
 mod recovery;
 pub mod replay;
 pub mod rounds;

@@ -91,6 +91,10 @@ impl Oversized {
         Arc::clone(&self.turn).lock_owned().await
     }
 
+    pub(crate) fn is_busy(&self) -> bool {
+        self.turn.try_lock().is_err()
+    }
+
     /// Empties the write buffers if they can hold such a command, or its effects.
     pub(crate) async fn flush(&self) {
         let engine: Arc<dyn Engine> = Arc::clone(&self.engine);

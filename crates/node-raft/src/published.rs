@@ -239,7 +239,7 @@ impl Published {
             let mut tail = self.tail.lock().unwrap_or_else(PoisonError::into_inner);
             if self.incarnation() != Incarnation::of(region) {
                 *tail = Tail::default();
-                self.large.remove_through(u64::MAX);
+                self.large.reset(region);
                 self.users.note_all();
                 let _ = self.noticed.send(None);
                 self.waiters.wake_all();
@@ -247,6 +247,9 @@ impl Published {
                 self.texts.end_all();
             }
             // A copy replaces and renumbers entries.
+            if self.progress.borrow().recovery.copying.is_some() {
+                self.large.reset(region);
+            }
             if region.recovery().copying.is_none() {
                 for arrival in &arrivals {
                     self.large.add(arrival);
@@ -297,7 +300,7 @@ impl Published {
         *self.catalog.write().unwrap_or_else(PoisonError::into_inner) =
             Arc::clone(region.catalog());
         *self.tail.lock().unwrap_or_else(PoisonError::into_inner) = Tail::default();
-        self.large.remove_through(u64::MAX);
+        self.large.reset(region);
         self.users.note_all();
         // Before anybody is woken: those who wait for progress read at once.
         self.set_replacing(false);

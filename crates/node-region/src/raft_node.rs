@@ -21,6 +21,7 @@ use atoll_node_raft::group::{Part, Standing};
 use atoll_node_raft::member::RegionNode;
 use atoll_node_raft::proposer::{Proposer, Waiting};
 use atoll_node_raft::published::Published;
+use atoll_node_raft::reading_turn::ReadingTurn;
 use atoll_node_raft::write_error::WriteError;
 use atoll_node_raft::{Group, Proposal};
 use atoll_store::engine::{Engine, EngineError};
@@ -295,6 +296,11 @@ impl RaftNode {
         let mut emptied: Vec<String> = asked.into_iter().flatten().collect();
         emptied.sort();
         emptied
+    }
+
+    /// See [`Group::reading_turn`].
+    pub async fn reading_turn(&self, from: u64) -> Option<ReadingTurn> {
+        self.group.reading_turn(&self.published.large, from).await
     }
 }
 

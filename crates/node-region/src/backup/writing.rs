@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use atoll_api::http::Reason;
 use atoll_api::manifest::{ArchiveUrl, BackupName, BackupSettings, Moment, Schedule, TimeSpan};
-use atoll_archive::{Archive, BackedUp, Owner, Traffic, Variables, Writer};
+use atoll_archive::{
+    Archive, BackedUp, Owner, Traffic, Turn, Turns, Variables, Writer, hold_briefly,
+};
 use atoll_core::{Level, MemberState};
 
 use super::jobs::Failure;
@@ -265,12 +267,29 @@ impl Backups {
         for name in variables.unused() {
             tracing::warn!(name, "this archive variable has no effect");
         }
-        Ok(Writer::resume(
+        // Resuming loads the last segment.
+        let turn = self.raft.reading_turn(0).await;
+        let resuming = Box::pin(Writer::resume(
             archive,
             Arc::clone(&self.raft.engine),
             self.raft.identity.region.clone(),
-        )
-        .await?)
+        ));
+        let mut writer: Writer = hold_briefly(turn, resuming).await?;
+        writer.turns = Some(self.turns());
+        Ok(writer)
+    }
+
+    fn turns(&self) -> Turns {
+        let raft = Arc::clone(&self.raft);
+        Box::new(move |archived: atoll_core::VersionVector| {
+            let raft = Arc::clone(&raft);
+            futures_util::FutureExt::boxed(async move {
+                // The writer reports an unreadable log.
+                let from: u64 = raft.log.start_for(&archived).unwrap_or(u64::MAX);
+                let turn = raft.reading_turn(from).await;
+                Turn(Box::new(turn))
+            })
+        })
     }
 
     pub(super) fn check_has_all(&self) -> Result<(), Failure> {

@@ -179,8 +179,10 @@ impl Comparing {
             range.clone(),
             self.host.clock.wall_ms(),
         );
+        let turn = self.raft.reading_turn(0).await;
         let ((mut judged, vector), _) = self
             .timed(move |read| {
+                let _turn = turn;
                 let (witnesses, vector) = at_one_vector(read, own, asked, answers)?;
                 Ok((weigh(&witnesses, &members, now_ms), vector))
             })

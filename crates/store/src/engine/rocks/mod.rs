@@ -7,6 +7,7 @@
 mod checkpoint;
 mod figures;
 mod gaps;
+mod gate;
 mod ingest;
 mod open;
 mod options;
@@ -67,6 +68,7 @@ pub struct RocksEngine {
     /// Keeps the copying of a stage from starting while a checkpoint is taken.
     checkpointing: Mutex<()>,
     gaps: gaps::Gaps,
+    gate: gate::Gate,
     wal_truncations: u64,
     _lock: File,
 }
@@ -94,6 +96,7 @@ impl RocksEngine {
         key: &[u8],
         options: &ReadOptions,
     ) -> Result<Option<Bytes>, EngineError> {
+        let _gate = self.gate.enter_read(family);
         let previous = self.previous();
         match previous.as_ref().filter(|_| family != Family::Raft) {
             Some(previous) => previous.get(family, key),
@@ -109,6 +112,7 @@ impl RocksEngine {
         options: fn() -> ReadOptions,
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
+        let _gate = self.gate.enter_read(family);
         let guard = self.previous();
         if let Some(previous) = guard.as_ref().filter(|_| family != Family::Raft).cloned() {
             drop(guard);
@@ -142,6 +146,7 @@ impl RocksEngine {
         if batch.borrow().is_empty() {
             return Ok(());
         }
+        let _gate = self.gate.enter_append(batch.borrow());
         let write = |note| self.write(batch, note, &self.logged);
         self.tail.append(&self.directory, write)
     }
@@ -428,6 +433,7 @@ impl<'a> Snapshot<'a> {
         options: fn() -> ReadOptions,
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
+        let _gate = self.engine.gate.enter_read(family);
         let database = &self.engine.database;
         let (gaps::FAMILY, (Bound::Included(from), Bound::Excluded(to))) = (family, bounds) else {
             return scan(
@@ -467,10 +473,12 @@ struct View<'a> {
 
 impl Read for View<'_> {
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
+        let _gate = self.snapshot.engine.gate.enter_read(family);
         get(&self.snapshot.engine.database, family, key, &self.options)
     }
 
     fn get_uncached(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
+        let _gate = self.snapshot.engine.gate.enter_read(family);
         get(
             &self.snapshot.engine.database,
             family,

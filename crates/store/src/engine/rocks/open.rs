@@ -43,6 +43,7 @@ pub(super) fn open(directory: &Path, settings: &Settings) -> Result<RocksEngine,
     let engine = RocksEngine {
         database,
         gaps: super::gaps::Gaps::default(),
+        gate: super::gate::Gate::default(),
         directory: directory.into(),
         settings: settings.clone(),
         default_read: ReadOptions::default(),

@@ -1,0 +1,44 @@
+//! A segment can contain a huge entry, so a writer takes turns with the node's other large work.
+
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+
+use atoll_core::VersionVector;
+
+/// A slow bucket delays the node's other work by at most this much for each segment.
+const HOLD_MAX: Duration = Duration::from_secs(3);
+
+/// Releases its memory when dropped.
+pub struct Turn(pub Box<dyn Send>);
+
+/// Waits for the memory to load the entries after a vector.
+pub type Turns = Box<dyn Fn(VersionVector) -> BoxFuture<'static, Turn> + Send + Sync>;
+
+/// Runs a `transfer` to or from a bucket, and releases `turn` early if the transfer is slow.
+pub async fn hold_briefly<G, F: Future + Unpin>(turn: Option<G>, mut transfer: F) -> F::Output {
+    if turn.is_some()
+        && let Ok(output) = tokio::time::timeout(HOLD_MAX, &mut transfer).await
+    {
+        return output;
+    }
+    drop(turn);
+    transfer.await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_slow_transfer_loses_its_turn() {
+        let turns = tokio::sync::Mutex::new(());
+        for (duration, is_held) in [(HOLD_MAX / 2, true), (HOLD_MAX * 2, false)] {
+            let transfer = Box::pin(async {
+                tokio::time::sleep(duration).await;
+                turns.try_lock().is_err()
+            });
+            assert_eq!(hold_briefly(turns.try_lock().ok(), transfer).await, is_held);
+        }
+    }
+}
