@@ -30,15 +30,12 @@ pub async fn hold_briefly<G, F: Future + Unpin>(turn: Option<G>, mut transfer: F
 mod tests {
     use super::*;
 
-    #[tokio::test(start_paused = true)]
-    async fn only_a_slow_transfer_loses_its_turn() {
-        let turns = tokio::sync::Mutex::new(());
-        for (duration, is_held) in [(HOLD_MAX / 2, true), (HOLD_MAX * 2, false)] {
-            let transfer = Box::pin(async {
-                tokio::time::sleep(duration).await;
-                turns.try_lock().is_err()
-            });
-            assert_eq!(hold_briefly(turns.try_lock().ok(), transfer).await, is_held);
-        }
+    #[tokio::test]
+    async fn only_a_stalled_transfer_loses_its_turn() {
+        let turns = tokio::sync::Mutex::new(7_u8);
+        let quick = Box::pin(async { turns.try_lock().is_err() });
+        assert!(hold_briefly(turns.try_lock().ok(), quick).await);
+        let stalled = Box::pin(async { *turns.lock().await });
+        assert_eq!(hold_briefly(turns.try_lock().ok(), stalled).await, 7);
     }
 }
