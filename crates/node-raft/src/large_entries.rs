@@ -153,8 +153,15 @@ impl LargeEntries {
         let total: usize = memory.plan().request_bytes_max();
         let used: usize =
             memory.reserved_bytes(Pool::Apply) + memory.reserved_bytes(Pool::Replication);
-        used <= total.saturating_sub(header.sending_bytes()).max(total / 8)
-            || now >= *header.waits_since.get_or_insert(now) + WAIT_MAX
+        if used <= total.saturating_sub(header.sending_bytes()).max(total / 8) {
+            header.waits_since = None;
+            return true;
+        }
+        // All waiting links get the time to send. A later resend waits again.
+        header
+            .waits_since
+            .take_if(|since| now >= *since + 2 * WAIT_MAX);
+        now >= *header.waits_since.get_or_insert(now) + WAIT_MAX
     }
 
     /// Most of these entries are small, so they share one wait, and only apply delays them.
@@ -259,5 +266,6 @@ mod tests {
         assert!(large.may_send(2, &memory, WAIT_MAX));
         assert!(!large.may_send(3, &memory, WAIT_MAX));
         assert!(large.may_send(3, &memory, WAIT_MAX * 2));
+        assert!(!large.may_send(3, &memory, WAIT_MAX * 3), "a later resend");
     }
 }
