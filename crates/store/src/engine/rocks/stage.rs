@@ -80,17 +80,18 @@ impl DiskRecords {
     pub(crate) fn write(&mut self, batch: Batch) -> Result<(), EngineError> {
         self.unchecked_bytes += batch.size_bytes();
         if self.unchecked_bytes >= BUFFER_BYTES / 2 {
-            self.check_room()?;
+            self.check_room(batch.size_bytes() as u64)?;
             self.unchecked_bytes = 0;
         }
         commit_part(&self.engine, batch)
     }
 
-    fn check_room(&self) -> Result<(), EngineError> {
+    /// `more_bytes` are about to be staged, and will be copied too.
+    fn check_room(&self, more_bytes: u64) -> Result<(), EngineError> {
         let directory = &self.directory.0;
         let copy_bytes =
             used(directory).map_err(|error| EngineError::io("measure", directory, &error))?;
-        let reserve_bytes = self.engine.settings.reserve_bytes + copy_bytes;
+        let reserve_bytes = self.engine.settings.reserve_bytes + copy_bytes + 2 * more_bytes;
         let (free_bytes, _) = room(directory)?;
         if free_bytes >= reserve_bytes {
             return Ok(());
@@ -161,7 +162,7 @@ fn begin(
     let directory = &disk.directory.0;
     store_ranges(&disk.engine, deleted)?;
     disk.engine.flush()?;
-    disk.check_room()?;
+    disk.check_room(0)?;
     {
         // The flush also makes durable the state to which a redo applies.
         let _alone = engine
