@@ -41,7 +41,7 @@ impl<'a> Tables<'a> {
     }
 
     /// Writes the slots of `part`, whose keys must ascend across all calls, and returns its other changes.
-    /// Those include deletes, because only a flush marks a file with many deletes for compaction.
+    /// Those include deletes and very long values, because only a flush marks a file with many deletes for compaction, and writes blob files.
     pub(super) fn take_slots(&mut self, part: &Batch) -> Result<Batch, EngineError> {
         let mut rest = Batch::new();
         for change in part.changes() {
@@ -50,6 +50,7 @@ impl<'a> Tables<'a> {
                 key,
                 value,
             } = change
+                && (value.len() as u64) < options::OWN_FILE_BYTES
             {
                 self.put(key, value)
                     .map_err(|error| self.engine.error("write to", error))?;

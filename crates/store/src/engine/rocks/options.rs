@@ -11,6 +11,8 @@ use super::super::Family;
 const DELETED_RUN: usize = 4096;
 pub(super) const FILE_BYTES: u64 = 32 << 20;
 const LONG_VALUE_BYTES: u64 = 256 << 10;
+/// Compaction holds several records at once, outside the memory budget, so it must not load records of this size.
+pub(super) const OWN_FILE_BYTES: u64 = 4 << 20;
 
 /// How an engine uses the machine.
 #[derive(Clone)]
@@ -237,6 +239,13 @@ fn of_family(settings: &Settings, family: Family) -> Options {
         options.set_enable_blob_files(true);
         options.set_min_blob_size(LONG_VALUE_BYTES);
         options.set_blob_compression_type(DBCompressionType::Lz4);
+    } else if family != Family::Raft {
+        // A file with one value is deleted with that value, and needs no garbage collection.
+        options.set_enable_blob_files(true);
+        options.set_min_blob_size(OWN_FILE_BYTES);
+        options.set_blob_file_size(1);
+        options.set_blob_compression_type(DBCompressionType::Lz4);
+        options.set_blob_cache(&settings.memory.cache);
     }
     if settings.is_short_lived {
         // Each buffer can exceed its size by a whole value.

@@ -508,6 +508,32 @@ fn append_long(engine: &dyn Engine, number: u8) {
     engine.flush().unwrap();
 }
 
+#[test]
+fn each_very_long_record_has_a_file_that_is_deleted_with_it() {
+    let rig = RocksRig::new();
+    let value = vec![7_u8; usize::try_from(options::OWN_FILE_BYTES).unwrap()];
+    let compact_with = |batch: &Batch| {
+        rig.engine().commit(batch).unwrap();
+        rig.engine().flush().unwrap();
+        rig.engine().compact(Family::State, b"a", b"z");
+    };
+    let (mut puts, mut deletes) = (Batch::new(), Batch::new());
+    for key in [b"a", b"b", b"c", b"d"] {
+        puts.put(Family::State, key, &value);
+    }
+    compact_with(&puts);
+    assert_eq!(blobs(rig.directory.path()).len(), 4);
+    deletes.delete(Family::State, b"b");
+    deletes.delete_range(Family::State, b"c", b"d");
+    compact_with(&deletes);
+    assert_eq!(
+        rig.engine().get(Family::State, b"a").unwrap().unwrap(),
+        value
+    );
+    // Files are deleted in the background, and at the latest by a restart.
+    assert_eq!(blobs(rig.restart().directory.path()).len(), 2);
+}
+
 fn blobs(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let mut files = files(directory);
     files.retain(|path, _| path.extension().is_some_and(|end| end == "blob"));
