@@ -1,12 +1,17 @@
 //! Lets background readers of the replication log take turns with huge entries and enlarged allowances.
 
+use std::time::Duration;
+
 use tokio::sync::OwnedMutexGuard;
 
+use atoll_node_host::disk_health::DiskHealth;
 use atoll_node_host::memory::{MemoryBudget, Pool, Reservation, STANDARD_BYTES};
 use atoll_store::engine::HUGE_VALUE_BYTES;
 
 use crate::Group;
 use crate::large_entries::{LargeEntries, UNKNOWN_BYTES};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Its holder must not wait for a commit or for another region.
 pub struct ReadingTurn {
@@ -15,7 +20,7 @@ pub struct ReadingTurn {
 }
 
 impl Group {
-    /// Waits for the memory to load entries from the arrival index `from`. `None` if the reader needs no turn. Cancel-safe.
+    /// Waits for the memory to load entries from the arrival index `from`. `None` if the reader proceeds without a turn. Cancel-safe.
     pub async fn reading_turn(&self, large: &LargeEntries, from: u64) -> Option<ReadingTurn> {
         let memory: &MemoryBudget = &self.network.memory;
         if memory.plan().limit_bytes? >= 2 * STANDARD_BYTES {
@@ -28,17 +33,49 @@ impl Group {
             return None;
         }
         let bytes: usize = 2 * UNKNOWN_BYTES;
+        let disk: &DiskHealth = &self.network.own_disk;
         // A leader admits large work through the pool, and a follower through Raft's turn.
         if self.leads() {
             return Some(ReadingTurn {
-                _memory: Box::pin(memory.reserve_replicated(bytes)).await,
+                _memory: unless_full(disk, Box::pin(memory.reserve_replicated(bytes))).await?,
                 _turn: None,
             });
         }
-        let turn: OwnedMutexGuard<()> = self.oversized.turn().await;
+        let turn: OwnedMutexGuard<()> = unless_full(disk, Box::pin(self.oversized.turn())).await?;
         Some(ReadingTurn {
             _memory: memory.charge(Pool::Apply, bytes),
             _turn: Some(turn),
         })
+    }
+}
+
+/// A write that waits for disk space keeps its turn indefinitely, and backups must continue meanwhile.
+async fn unless_full<F: Future + Unpin>(disk: &DiskHealth, mut turn: F) -> Option<F::Output> {
+    while !disk.lacks_space() {
+        if let Ok(granted) = tokio::time::timeout(POLL_INTERVAL, &mut turn).await {
+            return Some(granted);
+        }
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::{pending, ready};
+
+    use tokio::time::timeout;
+
+    use atoll_node_host::surroundings::Work;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_reader_waits_for_its_turn_unless_apply_lacks_disk_space() {
+        let disk = DiskHealth::new(Work::Threads);
+        assert_eq!(unless_full(&disk, ready(7_u8)).await, Some(7));
+        let mut waiting = Box::pin(unless_full(&disk, pending::<u8>()));
+        assert!(timeout(100 * POLL_INTERVAL, &mut waiting).await.is_err());
+        let _full = disk.awaiting_space();
+        assert_eq!(timeout(2 * POLL_INTERVAL, waiting).await, Ok(None));
     }
 }
