@@ -153,15 +153,8 @@ impl LargeEntries {
         let total: usize = memory.plan().request_bytes_max();
         let used: usize =
             memory.reserved_bytes(Pool::Apply) + memory.reserved_bytes(Pool::Replication);
-        if used <= total.saturating_sub(header.sending_bytes()).max(total / 8) {
-            header.waits_since = None;
-            return true;
-        }
-        // All waiting links get the time to send. A later resend waits again.
-        header
-            .waits_since
-            .take_if(|since| now >= *since + 2 * WAIT_MAX);
-        now >= *header.waits_since.get_or_insert(now) + WAIT_MAX
+        let has_room: bool = used <= total.saturating_sub(header.sending_bytes()).max(total / 8);
+        is_wait_over(&mut header.waits_since, has_room, now)
     }
 
     /// Most of these entries are small, so they share one wait, and only apply delays them.
@@ -171,16 +164,20 @@ impl LargeEntries {
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
         let total: usize = memory.plan().request_bytes_max();
-        if memory.reserved_bytes(Pool::Apply) <= total.saturating_sub(2 * UNKNOWN_BYTES) {
-            *since = None;
-            return true;
-        }
-        now >= *since.get_or_insert(now) + WAIT_MAX
+        let has_room: bool =
+            memory.reserved_bytes(Pool::Apply) <= total.saturating_sub(2 * UNKNOWN_BYTES);
+        is_wait_over(&mut since, has_room, now)
     }
 
     fn headers(&self) -> MutexGuard<'_, BTreeMap<u64, Header>> {
         self.headers.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// After a timeout, all waiting links get the time to send. A later resend waits again.
+fn is_wait_over(since: &mut Option<Duration>, has_room: bool, now: Duration) -> bool {
+    since.take_if(|since| has_room || now >= *since + 2 * WAIT_MAX);
+    has_room || now >= *since.get_or_insert(now) + WAIT_MAX
 }
 
 impl Header {
@@ -239,6 +236,7 @@ mod tests {
         assert!(large.may_send(6, &memory, Duration::ZERO));
         assert!(!large.may_send(5, &memory, Duration::ZERO));
         assert!(large.may_send(5, &memory, WAIT_MAX));
+        assert!(!large.may_send(5, &memory, WAIT_MAX * 2), "a later resend");
         large.remove_through(5);
         assert!(!large.may_have_huge_from(0));
     }
