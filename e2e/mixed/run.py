@@ -183,7 +183,7 @@ def rolling_upgrade(root: Path, old: Path, level: int, new: Path) -> None:
 
 def main() -> None:
     parts: dict[str, Callable[[], None]] = {
-        "blobs": lambda: rolled_back(root, old, new),
+        "blobs": lambda: rolled_back(root, old, arguments.level, new),
         "window": lambda: keeps_its_window(root, old, arguments.level, new),
         "leaders": lambda: change_leaders(root, old, new),
         "couch-hub": lambda: passed_on(root, old, new),
