@@ -505,6 +505,14 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn judging_reads_the_log_in_its_turn() {
+        let eu = Fixture::small().await;
+        let comparing = Comparing::new(&eu.host, &eu.raft, &eu.board, &eu.members, &eu.rollback);
+        let reader = Box::pin(comparing.judge(Range::below(Vec::new())));
+        eu.expect_reading_turn(reader).await.unwrap();
+    }
+
+    #[tokio::test]
     async fn a_failed_judgment_keeps_its_range() {
         let eu = Fixture::new().await;
         let comparing = Comparing::new(&eu.host, &eu.raft, &eu.board, &eu.members, &eu.rollback);

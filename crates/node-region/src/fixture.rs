@@ -1,7 +1,9 @@
 //! The shared dependencies of components, for unit tests: a single-voter Raft group in memory, without sockets or chores.
 
 use std::collections::BTreeMap;
+use std::pin::Pin;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 use atoll_client::{Dialer, NodeClient};
@@ -10,7 +12,7 @@ use atoll_node_host::clock::Clock;
 use atoll_node_host::config::NodeConfig;
 use atoll_node_host::disk_health::DiskHealth;
 use atoll_node_host::host::Host;
-use atoll_node_host::memory::MemoryBudget;
+use atoll_node_host::memory::{MemoryBudget, Plan, Pool};
 use atoll_node_host::surroundings::{Surroundings, Work};
 use atoll_node_host::telemetry::Metrics;
 use atoll_node_raft::levels::NodeLevels;
@@ -48,6 +50,11 @@ pub(crate) struct Fixture {
 impl Fixture {
     pub(crate) async fn new() -> Fixture {
         Fixture::with_memory(MemoryBudget::default()).await
+    }
+
+    /// With a memory limit of 256 MiB.
+    pub(crate) async fn small() -> Fixture {
+        Fixture::with_memory(MemoryBudget::new(Plan::new(None, Some(256 << 20)))).await
     }
 
     pub(crate) async fn with_memory(memory: MemoryBudget) -> Fixture {
@@ -96,6 +103,27 @@ impl Fixture {
     pub(crate) async fn commit(&self, command: Command) {
         let (group, proposal) = (&self.raft.group, Proposal::new(command));
         Box::pin(group.propose_as_leader(&proposal)).await.unwrap();
+    }
+
+    /// Runs a reader of the log, which must reserve memory, wait for a large write, and free the memory again.
+    pub(crate) async fn expect_reading_turn<F: Future + Unpin>(&self, mut reader: F) -> F::Output {
+        const WRITE_BYTES: usize = 20 << 20;
+        let memory: &MemoryBudget = &self.host.memory;
+        let write = memory.reserve_committed(WRITE_BYTES, 0).await;
+        std::future::poll_fn(|context| {
+            let is_waiting: bool = Pin::new(&mut reader).poll(context).is_pending();
+            assert!(is_waiting, "the reader did not wait for its turn");
+            if memory.reserved_bytes(Pool::Apply) > WRITE_BYTES {
+                Poll::Ready(())
+            } else {
+                Poll::Pending
+            }
+        })
+        .await;
+        drop(write);
+        let output: F::Output = reader.await;
+        assert_eq!(memory.reserved_bytes(Pool::Apply), 0);
+        output
     }
 
     /// Simulates a heartbeat in which [`PEER`] reports `count` entries of `origin`.

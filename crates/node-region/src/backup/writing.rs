@@ -319,3 +319,35 @@ impl Backups {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use atoll_archive::Hearing;
+
+    use super::*;
+    use crate::fixture::{Fixture, ME};
+
+    #[tokio::test]
+    async fn archiving_loads_entries_in_its_turn() {
+        let eu = Fixture::small().await;
+        let backups = Backups::new(
+            &eu.host,
+            &eu.raft,
+            &eu.peers,
+            &eu.members,
+            &eu.rollback,
+            &eu.time,
+        );
+        let directory = std::env::temp_dir().join(format!("atoll-{}", rand::random::<u64>()));
+        std::fs::create_dir(&directory).unwrap();
+        let url: ArchiveUrl = format!("file://{}", directory.display()).parse().unwrap();
+        let resuming = Box::pin(backups.resume(&url));
+        let mut writer: Writer = eu.expect_reading_turn(resuming).await.unwrap();
+        let round = Hearing::default().round(backups.archive_time(), ME, &eu.raft.catalog());
+        // The first round copies the state, and later ones read the log.
+        Box::pin(writer.catch_up(&round)).await.unwrap();
+        let appending = Box::pin(writer.catch_up(&round));
+        eu.expect_reading_turn(appending).await.unwrap();
+        std::fs::remove_dir_all(directory).unwrap();
+    }
+}

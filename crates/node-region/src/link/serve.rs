@@ -523,10 +523,70 @@ impl Log for RegionLog<'_> {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
-    use atoll_core::{StoreId, Timestamp};
+    use atoll_core::collection::Rules;
+    use atoll_core::intent::{Action, Intent};
+    use atoll_core::{CollectionSpec, DataType, Policy, StoreId, Timestamp, UpdateDelete, Value};
     use atoll_replication::message::{Carries, LINK_VERSION};
+    use atoll_store::engine::HUGE_VALUE_BYTES;
+    use atoll_store::{Command, Request};
 
     use super::*;
+    use crate::fixture::Fixture;
+
+    /// Returns the entry's arrival index.
+    async fn write_huge_entry(eu: &Fixture) -> u64 {
+        let collections = vec![CollectionSpec {
+            name: "pages".parse().unwrap(),
+            data_type: DataType::Register,
+            policy: Policy::LastWriterWins,
+            update_delete: UpdateDelete::UpdateWins,
+            rules: Rules::default(),
+        }];
+        eu.commit(Command::Configure { collections }).await;
+        let value = Value::json(format!("\"{}\"", "x".repeat(1_000_000)));
+        let put = |key: u8| {
+            Intent::new(
+                "pages".parse().unwrap(),
+                key.to_string().parse().unwrap(),
+                Action::Put(value.clone()),
+            )
+        };
+        let requests = vec![Request::new((0..17_u8).map(put).collect())];
+        let now: Timestamp = eu.host.clock.timestamp();
+        eu.commit(Command::Write { now, requests }).await;
+        eu.raft.published.arrival()
+    }
+
+    #[tokio::test]
+    async fn a_huge_entry_is_loaded_only_with_memory_and_by_one_link_at_a_time() {
+        let eu = Fixture::small().await;
+        let index: u64 = write_huge_entry(&eu).await;
+        assert!(eu.raft.reading_turn(index + 1).await.is_none());
+        assert!(eu.raft.reading_turn(index).await.is_some());
+
+        let node = LocalRegion::new(Arc::clone(&eu.host), Arc::clone(&eu.raft)).unwrap();
+        let open = || RegionLog {
+            node: &node,
+            last: u64::MAX,
+            turn: OnceCell::new(),
+        };
+        let memory = &eu.host.memory;
+        let dot: Dot = open().header(index).unwrap().dot;
+        let write: Reservation = memory.charge(Pool::Apply, memory.plan().request_bytes_max());
+        assert!(!open().may_read(index));
+        assert!(open().entry(dot).unwrap().is_none());
+        // A scan ends before the huge entry.
+        assert_eq!(open().read(1, usize::MAX, &mut |_| true).unwrap(), index);
+        drop(write);
+
+        let log: RegionLog<'_> = open();
+        assert!(log.may_read(index));
+        assert_eq!(log.read(index, 1, &mut |_| true).unwrap(), index + 1);
+        assert!(memory.reserved_bytes(Pool::Replication) > 3 * HUGE_VALUE_BYTES);
+        assert!(node.peers.log_turn.try_lock().is_err());
+        drop(log);
+        assert!(memory.reserved_bytes(Pool::Replication) < HUGE_VALUE_BYTES);
+    }
 
     /// Caught: a thief of a removed region's certificate read on under the name of another one.
     #[test]

@@ -4,6 +4,7 @@ mod backlogs;
 mod checkpoints;
 mod chores;
 mod clock_jump;
+mod contention;
 mod couch;
 mod disk;
 mod followers;
