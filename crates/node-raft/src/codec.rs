@@ -90,6 +90,9 @@ pub(super) fn entry(entry: &RaftEntry) -> io::Result<Bytes> {
 pub(super) fn entry_parts(entry: &RaftEntry) -> io::Result<Parts> {
     let (kind, payload): (u8, Parts) = match &entry.payload {
         EntryPayload::Blank => (0, Parts::Whole(Bytes::new())),
+        EntryPayload::Normal(proposal) if proposal.stored.is_some() => {
+            return Err(invalid("cannot encode a reference to a command"));
+        }
         EntryPayload::Normal(proposal) => (1, proposal.bytes.clone()),
         EntryPayload::Membership(membership) => {
             (2, Parts::Whole(to_json(&membership_record(membership))?))

@@ -6,7 +6,7 @@
 //! - `member`: who the nodes are, `changing`: how they change; `group`: this node's part in it, who leads, reads that are
 //!   current; `recovery`: whether it has its state again after a start; `disks`: whether the others have room; `watching`: how it stands
 //! - `log_store`, `state_machine`: what Raft keeps, `syncing`: when it is durable, `purging`: for how long; `codec`: its bytes
-//! - `oversized`, `parts`, `reading_turn`: how the largest commands get by with few copies
+//! - `oversized`, `outgoing`, `parts`, `reading_turn`: how the largest commands get by with few copies
 //! - `snapshot`, `progress`, `spool`: the state on its way to a node; `replay`: the log of a damaged directory
 //! - `network`, `message`, `serve`: what nodes say to each other; `levels`: which level each can go on to
 //! - `append_stream`, `write_stream`, `frames`, `piggyback`, `rounds`: how they say it with fewer messages
@@ -37,6 +37,7 @@ pub mod member;
 mod message;
 pub mod network;
 pub mod observer;
+mod outgoing;
 mod oversized;
 mod parts;
 mod piggyback;
@@ -71,6 +72,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use atoll_core::Timestamp;
 use atoll_store::{Command, Outcome, StoreError};
 
 pub use group::Group;
@@ -78,6 +80,7 @@ pub(crate) use state_machine::StateMachine;
 
 use atoll_node_host::telemetry::Application;
 use member::RegionNode;
+use outgoing::Stored;
 use parts::{COPIED_BYTES_MAX, Parts};
 
 openraft::declare_raft_types!(
@@ -97,6 +100,8 @@ pub struct Proposal {
     bytes: Parts,
     command: Arc<Command>,
     applied: Application,
+    /// Set only in a [reference](Proposal::reference).
+    stored: Option<Arc<Stored>>,
 }
 
 impl Proposal {
@@ -113,6 +118,17 @@ impl Proposal {
             bytes,
             command,
             applied: Application::default(),
+            stored: None,
+        }
+    }
+
+    /// Stands in for an oversized command between the log and the network. It has no encoding, and its `command` is never used.
+    fn reference(stored: Stored) -> Self {
+        Proposal {
+            bytes: Parts::Whole(Bytes::new()),
+            command: Arc::new(Command::Announce { now: Timestamp(0) }),
+            applied: Application::default(),
+            stored: Some(Arc::new(stored)),
         }
     }
 
@@ -132,6 +148,7 @@ impl Proposal {
             bytes: Parts::Whole(bytes),
             command,
             applied: Application::default(),
+            stored: None,
         })
     }
 }

@@ -22,10 +22,11 @@ use atoll_core::Level;
 use atoll_store::engine::Engine;
 use atoll_store::raft_log::{RaftLog, RaftLogError};
 
+use super::outgoing::Stored;
 use super::oversized::{OVERSIZED_BYTES, Oversized};
 use super::parts::Parts;
 use super::vote_sync::VoteSync;
-use super::{TypeConfig, codec, syncing};
+use super::{Proposal, TypeConfig, codec, syncing};
 use crate::chunks;
 use atoll_node_host::disk_health::DiskHealth;
 
@@ -64,6 +65,8 @@ pub(super) struct LogStore {
     small_from: Arc<AtomicU64>,
     /// The lowest index that was appended since the start. Any earlier entry may be oversized.
     known_from: Arc<AtomicU64>,
+    /// The last such entry that this reader found to be oversized, so that retries do not load it. A reader serves only one term.
+    found_oversized: Option<LogIdOf<TypeConfig>>,
     syncs: mpsc::Sender<IOFlushed<TypeConfig>>,
     /// Bytes of the commands appended since the start.
     pub(super) appended: Arc<AtomicU64>,
@@ -84,6 +87,7 @@ impl LogStore {
             recent: Arc::default(),
             small_from: Arc::default(),
             known_from: Arc::new(AtomicU64::new(u64::MAX)),
+            found_oversized: None,
             syncs,
             appended: Arc::default(),
         })
@@ -242,6 +246,19 @@ impl LogStore {
         queued.collect()
     }
 
+    /// An entry that the network replaces with the oversized command `id`.
+    fn reference(&self, id: LogIdOf<TypeConfig>) -> Entry {
+        let stored = Stored {
+            id,
+            log: Arc::clone(&self.log),
+            engine: Arc::clone(&self.engine),
+            oversized: Arc::clone(&self.oversized),
+            copying: Arc::clone(&self.copying),
+            work: self.disk.work(),
+        };
+        Entry::new(id, EntryPayload::Normal(Proposal::reference(stored)))
+    }
+
     /// Records a committed entry, up to which a restart can apply the log without a leader. Not synced.
     pub(super) fn mark_committed(&self, id: &LogIdOf<TypeConfig>) -> io::Result<()> {
         let mark = codec::log_id(id)?;
@@ -313,25 +330,36 @@ impl RaftLogReader<TypeConfig> for LogStore {
         parts.try_flatten()
     }
 
-    /// What a follower is sent at once.
+    /// What a follower is sent at once. An oversized command comes alone, as a [reference](LogStore::reference).
     async fn limited_get_log_entries(
         &mut self,
         start: u64,
         end: u64,
     ) -> Result<Vec<Entry>, io::Error> {
-        let may_be_oversized: bool = start < self.known_from.load(Ordering::Relaxed)
-            || self.oversized.id_at(start).is_some();
-        if start < end && may_be_oversized {
-            if let Some(entry) = self.oversized.shared(start) {
-                return Ok(vec![entry]);
-            }
-            let _turn = self.oversized.turn().await;
-            return match self.oversized.shared(start) {
-                Some(entry) => Ok(vec![entry]),
-                None => self.entries(start, self.oversized.end_of_read(start, end), PART_BYTES),
-            };
+        if start >= end {
+            return Ok(Vec::new());
         }
-        self.entries(start, self.oversized.end_of_read(start, end), PART_BYTES)
+        if let Some(entries) = self.recent().recall(start, end) {
+            return Ok(entries);
+        }
+        let found = self.found_oversized.filter(|id| id.index == start);
+        if let Some(id) = self.oversized.id_at(start).or(found) {
+            return Ok(vec![self.reference(id)]);
+        }
+        let _turn = if start < self.known_from.load(Ordering::Relaxed) {
+            Some(self.oversized.turn().await)
+        } else {
+            None
+        };
+        let mut entries: Vec<Entry> =
+            self.entries(start, self.oversized.end_of_read(start, end), PART_BYTES)?;
+        if let Some(last) = entries.pop_if(|last| size(last) > OVERSIZED_BYTES) {
+            self.found_oversized = Some(last.log_id);
+            if entries.is_empty() {
+                entries.push(self.reference(last.log_id));
+            }
+        }
+        Ok(entries)
     }
 
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + Send>(
@@ -457,7 +485,6 @@ mod tests {
     use atoll_store::engine::MemoryEngine;
 
     use super::*;
-    use crate::Proposal;
 
     fn entry(index: u64, bytes: usize) -> Entry {
         let command = Command::Remote {
@@ -510,15 +537,16 @@ mod tests {
             .unwrap();
         assert_eq!(log.limited_get_log_entries(0, 3).await.unwrap().len(), 1);
         let sent: Entry = log.limited_get_log_entries(1, 3).await.unwrap().remove(0);
-        for one in [sent, log.load(Entry::new_blank(id)).unwrap()] {
-            assert_eq!(frame_address(&proposal(&one).bytes), address);
-        }
+        assert!(proposal(&sent).stored.is_some() && codec::entry(&sent).is_err());
+        let applied: Entry = log.load(Entry::new_blank(id)).unwrap();
+        assert_eq!(frame_address(&proposal(&applied).bytes), address);
 
+        drop(applied);
         drop(command);
         assert!(log.oversized.shared(1).is_none());
         let stored: Entry = log.load(Entry::new_blank(id)).unwrap();
         assert!(proposal(&stored).bytes.as_slice()[0] == encoded);
-        let again: Entry = log.limited_get_log_entries(1, 3).await.unwrap().remove(0);
+        let again: Entry = log.oversized.shared(1).unwrap();
         assert!(Arc::ptr_eq(
             &proposal(&again).command,
             &proposal(&stored).command
@@ -533,10 +561,16 @@ mod tests {
                 .is_none()
         );
         drop(applying);
-        assert_eq!(
-            restarted.limited_get_log_entries(1, 3).await.unwrap().len(),
-            1
-        );
+        for start in [1, 0] {
+            let read: Vec<Entry> = restarted.limited_get_log_entries(start, 3).await.unwrap();
+            assert_eq!(
+                (read.len(), proposal(&read[0]).stored.is_some()),
+                (1, start == 1)
+            );
+        }
+        let _applying = restarted.oversized.turn().await;
+        let retry = restarted.limited_get_log_entries(1, 3).now_or_never();
+        assert!(retry.is_some());
         assert_eq!(restarted.placeholders(0, 3).unwrap().len(), 2);
         assert_eq!(restarted.oversized.id_at(1), Some(id));
         log.truncate_after(Some(entry(0, 9).log_id)).await.unwrap();

@@ -201,18 +201,43 @@ fn decoded<M: Message + Default>(bytes: Bytes) -> io::Result<M> {
     M::decode(bytes).map_err(invalid)
 }
 
-pub(super) fn append(
+fn append_without_entries(
     request: &AppendEntriesRequest<TypeConfig>,
     level: LevelNote,
-) -> io::Result<Parts> {
-    let mut message = AppendPb {
+) -> AppendPb {
+    AppendPb {
         vote: (&request.vote).into(),
         previous: log_id(request.prev_log_id.as_ref()),
         commit: log_id(request.leader_commit.as_ref()),
         first: request.entries.first().map_or(0, |e| e.log_id.index),
         entries: Vec::new(),
         level: Some(level),
-    };
+    }
+}
+
+/// The bytes before one of `AppendPb::entries`. Fields may come in any order, so entries can follow the other fields.
+fn entry_prefix(entry_bytes: usize) -> Vec<u8> {
+    let mut field: Vec<u8> = Vec::new();
+    encode_key(5, WireType::LengthDelimited, &mut field);
+    encode_varint(entry_bytes as u64, &mut field);
+    field
+}
+
+/// An append up to the first byte of its only entry.
+pub(super) fn append_head(
+    request: &AppendEntriesRequest<TypeConfig>,
+    level: LevelNote,
+    entry_bytes: usize,
+) -> Bytes {
+    let fields: Vec<u8> = append_without_entries(request, level).encode_to_vec();
+    Bytes::from([fields, entry_prefix(entry_bytes)].concat())
+}
+
+pub(super) fn append(
+    request: &AppendEntriesRequest<TypeConfig>,
+    level: LevelNote,
+) -> io::Result<Parts> {
+    let mut message: AppendPb = append_without_entries(request, level);
     let entries = request.entries.iter();
     if request
         .entries
@@ -222,14 +247,10 @@ pub(super) fn append(
         message.entries = entries.map(codec::entry).collect::<io::Result<_>>()?;
         return Ok(Parts::Whole(encoded(&message)));
     }
-    // Fields may come in any order, so `AppendPb::entries` can follow the others.
     let mut parts: Vec<Bytes> = vec![encoded(&message)];
     for entry in entries {
         let entry: Parts = codec::entry_parts(entry)?;
-        let mut field: Vec<u8> = Vec::new();
-        encode_key(5, WireType::LengthDelimited, &mut field);
-        encode_varint(entry.size() as u64, &mut field);
-        parts.push(field.into());
+        parts.push(entry_prefix(entry.size()).into());
         parts.extend(entry.into_chunks());
     }
     Ok(Parts::join(&parts))

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::future::Future;
 use std::io;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use futures_util::stream::{BoxStream, Stream};
+use futures_util::stream::{self, BoxStream, Stream, StreamExt as _};
 use http::{HeaderMap, HeaderName, HeaderValue};
-use openraft::AnyError;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::metrics::RaftServerMetrics;
 use openraft::network::v2::RaftNetworkV2;
@@ -22,6 +22,8 @@ use openraft::raft::{
 };
 use openraft::rt::WatchReceiver as _;
 use openraft::type_config::alias::{SnapshotOf, VoteOf, WatchReceiverOf};
+use openraft::{AnyError, EntryPayload};
+use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use atoll_client::{ClientError, NodeClient};
@@ -32,6 +34,8 @@ use super::disks::Disks;
 use super::levels::NodeLevels;
 use super::member::RegionNode;
 use super::message::Head;
+use super::outgoing::{Outgoing, Stored};
+use super::oversized::OVERSIZED_BYTES;
 use super::parts::Parts;
 use super::progress::{Progress, STALLED_AFTER};
 use super::purging::CatchingUp;
@@ -77,6 +81,7 @@ pub struct Network {
     pub(super) staleness: Arc<Staleness>,
     pub(super) levels: Arc<NodeLevels>,
     pub(super) memory: MemoryBudget,
+    spool_directory: Option<PathBuf>,
 }
 
 type Called<T> = Result<T, RPCError<TypeConfig>>;
@@ -105,7 +110,15 @@ impl Network {
             staleness: Arc::new(Staleness::new()),
             levels: Arc::new(levels),
             memory,
+            spool_directory: None,
         }
+    }
+
+    /// Keeps oversized commands in temporary files in `directory` while followers receive them.
+    #[must_use]
+    pub fn spooling_in(mut self, directory: &Path) -> Network {
+        self.spool_directory = Some(directory.to_path_buf());
+        self
     }
 
     /// Counts an append and its entries. Each follower has one append in flight, which must not wait for a slower follower's.
@@ -258,17 +271,72 @@ impl Neighbour {
         if let Parts::Whole(bytes) = body {
             return self.call("append", bytes, within).await;
         }
+        let bytes: usize = body.size();
+        let chunks: Vec<Bytes> = body.into_chunks().collect();
+        self.upload_append(stream::iter(chunks), bytes, within)
+            .await
+    }
+
+    async fn upload_append(
+        &self,
+        chunks: impl Stream<Item = Bytes> + Send + 'static,
+        bytes: usize,
+        within: Duration,
+    ) -> Called<Bytes> {
         let path = format!("{PATH}append");
         let (address, mut headers) = (self.address(), self.envelope.clone());
-        headers.insert(http::header::CONTENT_LENGTH, HeaderValue::from(body.size()));
-        let chunks: Vec<io::Result<Bytes>> = body.into_chunks().map(Ok).collect();
-        let chunks = futures_util::stream::iter(chunks);
+        headers.insert(http::header::CONTENT_LENGTH, HeaderValue::from(bytes));
+        let chunks = chunks.map(Ok::<Bytes, io::Error>);
         let sent = self
             .network
             .peers
             .upload(&address, &path, headers, chunks, within)
             .await;
         sent.map_err(|error| self.failed(&address, &error))
+    }
+
+    /// Sends a request whose only entry is a reference to `stored`.
+    async fn append_oversized(
+        &mut self,
+        request: &AppendEntriesRequest<TypeConfig>,
+        stored: Arc<Stored>,
+        within: Duration,
+    ) -> Called<Bytes> {
+        // Raft retries often, so nothing is loaded until the follower has accepted an empty append at the same position.
+        let empty = AppendEntriesRequest::<TypeConfig> {
+            vote: request.vote,
+            prev_log_id: request.prev_log_id,
+            leader_commit: request.leader_commit,
+            entries: Vec::new(),
+        };
+        let probe: Parts =
+            message::append(&empty, self.network.levels.note()).map_err(|e| unreadable(&e))?;
+        let answer: Bytes = self
+            .append(probe, within + time_for(OVERSIZED_BYTES))
+            .await?;
+        let (accepted, _, _) =
+            message::read_appended(answer.clone(), &empty).map_err(|e| unreadable(&e))?;
+        if accepted.is_err() {
+            return Ok(answer);
+        }
+
+        let network: &Network = &self.network;
+        let mut entry = Outgoing::new(
+            stored,
+            network.memory.clone(),
+            network.spool_directory.clone(),
+        );
+        let first: Bytes = entry.next_window().await.map_err(|e| unreadable(&e))?;
+        let head: Bytes = message::append_head(request, network.levels.note(), entry.entry_bytes);
+        let bytes: usize = head.len() + entry.entry_bytes;
+        let (body, mut queued) = mpsc::channel::<Bytes>(1);
+        let chunks = stream::iter([head]).chain(stream::poll_fn(move |cx| queued.poll_recv(cx)));
+        let upload = Box::pin(self.upload_append(chunks, bytes, within + time_for(bytes)));
+        tokio::select! {
+            biased;
+            Err(error) = entry.send(first, body) => Err(unreadable(&error)),
+            answer = upload => answer,
+        }
     }
 
     async fn append_in_stream(&mut self, body: &Parts) -> Option<(Bytes, AppendStream)> {
@@ -331,14 +399,22 @@ impl RaftNetworkV2<TypeConfig> for Neighbour {
         request: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
-        let body =
-            message::append(&request, self.network.levels.note()).map_err(|e| unreadable(&e))?;
-        let mut within = option.hard_ttl() + time_for(body.size());
+        let mut within: Duration = option.hard_ttl();
         if !request.entries.is_empty() {
             within += self.network.sync_allowance();
         }
-        let _memory = self.network.charge(body.size());
-        let answer = self.append(body, within).await?;
+        let answer: Bytes = if let [entry] = request.entries.as_slice()
+            && let EntryPayload::Normal(proposal) = &entry.payload
+            && let Some(stored) = &proposal.stored
+        {
+            Box::pin(self.append_oversized(&request, Arc::clone(stored), within)).await?
+        } else {
+            let body: Parts = message::append(&request, self.network.levels.note())
+                .map_err(|e| unreadable(&e))?;
+            within += time_for(body.size());
+            let _memory = self.network.charge(body.size());
+            self.append(body, within).await?
+        };
         let (answer, full, level) =
             message::read_appended(answer, &request).map_err(|e| unreadable(&e))?;
         self.network.disks.said(self.target, full);

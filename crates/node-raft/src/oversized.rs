@@ -67,8 +67,9 @@ impl Oversized {
         if let EntryPayload::Normal(proposal) = &entry.payload
             && proposal.bytes.size() > OVERSIZED_BYTES
             && let Some(parts) = proposal.command.encode_shared(COPIED_BYTES_MAX)
-            // Encoding it again would drop the fields of a later release.
-            && parts.iter().map(Bytes::len).sum::<usize>() == proposal.bytes.size()
+            && let [stored] = proposal.bytes.as_slice()
+            // Another release may encode it differently, and one transfer can combine both encodings.
+            && is_concatenation(stored, &parts)
         {
             let mut known = self.known();
             if let Some((id, command)) = known.get_mut(&entry.log_id.index)
@@ -114,4 +115,11 @@ impl Oversized {
     fn known(&self) -> MutexGuard<'_, Known> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+fn is_concatenation(whole: &[u8], parts: &[Bytes]) -> bool {
+    let rest: Option<&[u8]> = parts
+        .iter()
+        .try_fold(whole, |rest, part| rest.strip_prefix(&part[..]));
+    rest.is_some_and(<[u8]>::is_empty)
 }

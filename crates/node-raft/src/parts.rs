@@ -47,6 +47,18 @@ impl Parts {
         self.as_slice().iter().map(Bytes::len).sum()
     }
 
+    /// Up to `bytes` bytes from `offset`.
+    pub(crate) fn copy_range(&self, mut offset: usize, bytes: usize) -> Vec<u8> {
+        let mut copy: Vec<u8> = Vec::with_capacity(bytes);
+        for part in self.as_slice() {
+            let rest: &[u8] = &part[offset.min(part.len())..];
+            let count: usize = rest.len().min(bytes - copy.len());
+            copy.extend_from_slice(&rest[..count]);
+            offset = offset.saturating_sub(part.len());
+        }
+        copy
+    }
+
     pub(crate) fn into_bytes(self) -> Bytes {
         match self {
             Parts::Whole(bytes) => bytes,

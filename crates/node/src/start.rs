@@ -313,7 +313,8 @@ impl Node {
                 levels,
                 disk,
                 memory.clone(),
-            ),
+            )
+            .spooling_in(&config.data),
             config
                 .testing
                 .as_ref()
