@@ -2,11 +2,13 @@
 //!
 //! [`restoring`] compares page by page with the moment, which [`scratch`] holds. [`reverting`] decides for one key, and
 //! [`writing_back`] writes many, using [`large_keys`]. [`texts`] and [`databases`] are for those two types.
+//! [`recheck`] tells maintenance from a client's write when a precondition fails.
 
 mod databases;
 mod large_keys;
 mod leading;
 mod live_state;
+mod recheck;
 pub mod restoring;
 mod reverting;
 pub mod scratch;

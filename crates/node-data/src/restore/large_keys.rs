@@ -3,6 +3,7 @@
 //! Parts that fit one log entry are written atomically. Otherwise each write requires that no client has written the key since the previous one.
 //! A leader can fail between those writes, so a key that looks like their result is never reported as kept.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -10,13 +11,14 @@ use bytes::Bytes;
 use atoll_api::http::{BatchItem, RawJson, VALUE_BYTES_MAX};
 use atoll_core::extent::ENTRY_BYTES_MAX;
 use atoll_core::home::HomeBy;
-use atoll_core::intent::{Action, Intent, PARTS_MAX, Precondition, Rejection};
+use atoll_core::intent::{Action, Intent, PARTS_MAX, Rejection};
 use atoll_core::view::{self, Lens};
 use atoll_core::{Content, DataType, Key, Level, Value, VersionVector, types};
 use atoll_store::engine::Read;
 use atoll_store::query::{self, Slots};
 
 use super::live_state;
+use super::recheck::{self, Observed, Verdict};
 use super::reverting::Newer;
 use super::writing_back::{self, KEY_BYTES, KeyWrite, Sent, TOGETHER_BYTES_MAX};
 use crate::metered::Retains;
@@ -29,6 +31,7 @@ const PART_SLOTS: [usize; 3] = [8000, 500, 32];
 const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(600);
 /// An upper bound for what a slot adds to a log entry, without its key, path and value.
 const SLOT_BYTES: usize = 128;
+const CHANGED_BY_CLIENT: &str = "a client changed it";
 pub(super) const LOOKS_INCOMPLETE: &str = "the key may be only partly restored; unless a client replaced it, restore it again with --mode AsOf";
 
 /// Leaves the parts in `write`, so that a key that a constraint rejects can be retried together with others.
@@ -131,7 +134,7 @@ fn first_write_len(intents: &[Intent]) -> usize {
 
 /// Only the first write is idempotent, so counters in a later one would add up if two regions restore them.
 fn must_be_first(intent: &Intent) -> bool {
-    intent.action == Action::Delete
+    matches!(intent.action, Action::Delete | Action::Check)
         || matches!(&intent.action, Action::Ops(text) if text.starts_with(br#"{"increment""#))
 }
 
@@ -145,12 +148,16 @@ async fn send_rest(
     let mut count_max = usize::MAX;
     while done < write.intents.len() {
         let Some(seen) = fingerprint_after(data, &write.intents[done - 1], &session).await? else {
-            return Ok(Sent::Incomplete("a client changed it".to_owned()));
+            return Ok(Sent::Incomplete(CHANGED_BY_CLIENT.to_owned()));
         };
         let count = group_len(&write.intents[done..]).min(count_max);
-        let mut group = write.intents[done..done + count].to_vec();
-        group[0].precondition = Some(Precondition::Matches(seen));
-        match writing_back::send(data, Write::of(group)).await? {
+        let observed = Observed {
+            fingerprint: seen,
+            applied: Arc::new(session.clone()),
+            needs_check: false,
+        };
+        let group = &write.intents[done..done + count];
+        match Box::pin(send_group(data, write, group, observed)).await? {
             Sent::Done(later) => (done, session) = (done + count, later),
             Sent::Refused(Rejection::TooLarge(_)) if count > 1 => count_max = count / 2,
             Sent::Refused(why) => return Ok(Sent::Incomplete(why.to_string())),
@@ -158,6 +165,30 @@ async fn send_rest(
         }
     }
     Ok(Sent::Done(session))
+}
+
+/// Writes some later parts, and retries if only maintenance has changed the key.
+async fn send_group(
+    data: &Data,
+    write: &KeyWrite,
+    group: &[Intent],
+    mut observed: Observed,
+) -> Result<Sent, Failure> {
+    for attempts in 1..=recheck::ATTEMPTS_MAX {
+        let mut intents = group.to_vec();
+        observed.guard(&mut intents);
+        let sent = writing_back::send(data, Write::of(intents)).await?;
+        if !matches!(sent, Sent::Refused(Rejection::PreconditionFailed(_))) {
+            return Ok(sent);
+        }
+        let verdict = recheck::one(data, &write.collection, &write.key, observed, attempts).await?;
+        observed = match verdict {
+            Verdict::Retry(again) => again,
+            Verdict::ClientWrite => return Ok(Sent::Incomplete(CHANGED_BY_CLIENT.to_owned())),
+            Verdict::GiveUp(why) => return Ok(Sent::Incomplete(why.to_owned())),
+        };
+    }
+    Ok(Sent::Incomplete(recheck::EXHAUSTED.to_owned()))
 }
 
 /// `None` if the key was written or deleted after `last`.

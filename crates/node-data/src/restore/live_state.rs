@@ -1,7 +1,6 @@
 //! Reads the running store for a restore's conditional writes.
 //!
-//! A deferred delete hides tombstones that a precondition's fingerprint includes. The restore would take the mismatch for a
-//! client's write, and leave the key deleted.
+//! A deferred delete hides tombstones that a precondition's fingerprint includes, so the restore's write would fail.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! Writes keys of a moment into the running store, as a client would: each only if it is still as it was read.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -11,7 +11,7 @@ use atoll_api::manifest::{ArchiveUrl, Moment};
 use atoll_archive::{Archive, ArchiveError, KeysWritten, Wanted};
 use atoll_core::permission::Verb;
 use atoll_core::view::{self, Lens};
-use atoll_core::{CollectionName, DataType, Key, expiry};
+use atoll_core::{CollectionName, DataType, Key, VersionVector};
 use atoll_store::engine::Read;
 use atoll_store::footprint::overhead_bytes;
 use atoll_store::query::{self, PageBounds, Slots};
@@ -20,6 +20,7 @@ use atoll_store::{Catalog, StoreError, kinds, restore};
 use super::large_keys::{self, LOOKS_INCOMPLETE};
 use super::leading;
 use super::live_state;
+use super::recheck::{self, Observed};
 use super::reverting::{self, Change, Newer, Shown};
 use super::scratch::Scratch;
 use super::writing_back::{KeyWrite, WritingBack};
@@ -51,8 +52,16 @@ pub(super) struct Past {
     lacks: String,
 }
 
-/// Each key's slots then and now, and where the next page starts.
-type Page = (BTreeMap<Key, (Slots, Slots)>, Option<Key>);
+#[derive(Default)]
+struct Page {
+    /// Each key's slots then and now.
+    keys: BTreeMap<Key, (Slots, Slots)>,
+    /// See [`recheck::hide_expired`].
+    need_check: BTreeSet<Key>,
+    applied: Arc<VersionVector>,
+    /// Where the next page starts.
+    next: Option<Key>,
+}
 
 /// Refuses what needs no archive to be refused, and begins the job.
 pub fn begin(data: &Data, request: RestoreRequest, options: JobOptions) -> Result<Job, Failure> {
@@ -368,7 +377,12 @@ impl Restore {
                 page(&old, live, meter, &lens, &bounds)
             })
         });
-        let (keys, next) = read.boxed().await.map_err(|mut failure: Failure| {
+        let Page {
+            keys,
+            need_check,
+            applied,
+            next,
+        } = read.boxed().await.map_err(|mut failure: Failure| {
             failure.detail = format!(
                 "cannot load the keys of {collection} from {first:?} on: {}",
                 failure.detail
@@ -379,7 +393,11 @@ impl Restore {
         let _memory = self.data.memory().charge(Pool::Reads, bytes);
         let mut writes = Vec::new();
         for (key, (mut old, mut live)) in keys {
-            let seen = view::fingerprint(&live);
+            let observed = Observed {
+                fingerprint: view::fingerprint(&live),
+                applied: Arc::clone(&applied),
+                needs_check: need_check.contains(&key),
+            };
             let is_newer = (self.newer.is_in(&live) || past.later.contains(collection, &key)?)
                 && !self.newer.is_unedited_text(now.spec.data_type, &live);
             if is_text {
@@ -409,22 +427,23 @@ impl Restore {
                 writing.count(collection, &key, Ok(change));
                 continue;
             }
-            match reverting::intents(&now, &key, old.as_ref(), seen) {
-                Ok(intents) => writes.push(KeyWrite {
-                    collection: collection.clone(),
-                    key,
-                    change,
-                    intents,
-                    is_large,
-                }),
+            match reverting::intents(&now, &key, old.as_ref()) {
+                Ok(mut intents) => {
+                    observed.guard(&mut intents);
+                    writes.push(KeyWrite {
+                        collection: collection.clone(),
+                        key,
+                        change,
+                        intents,
+                        is_large,
+                        observed,
+                    });
+                }
                 Err(error) => writing.count(collection, &key, Err(error.to_string())),
             }
         }
-        if now.spec.data_type.has_sums() {
-            writing.write_sums(writes).await?;
-        } else {
-            writing.write_all(writes).await?;
-        }
+        let has_sums = now.spec.data_type.has_sums();
+        writing.write(writes, has_sums).boxed().await?;
         Ok(next)
     }
 }
@@ -472,10 +491,18 @@ fn page(
         keys.entry(key).or_default().1 = slots;
     }
     keys.retain(|key, _| next.as_ref().is_none_or(|next| key < next));
+    let mut need_check = BTreeSet::new();
     // A key that is absent has its tombstones, which the scan has already metered.
     for (key, (_, now)) in keys.iter_mut().filter(|(_, (_, now))| now.is_empty()) {
         *now = query::slots(live, &lens.spec.name, key)?;
-        expiry::hide(now, || bounds.now_ms);
+        if recheck::hide_expired(lens, now, bounds.now_ms) {
+            need_check.insert(key.clone());
+        }
     }
-    Ok((keys, next))
+    Ok(Page {
+        keys,
+        need_check,
+        applied: Arc::new(query::applied(live)?.vector),
+        next,
+    })
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::value::RawValue;
 
 use atoll_core::expiry::{self, Expiry};
-use atoll_core::intent::{Action, Intent, PARTS_MAX, Precondition};
+use atoll_core::intent::{Action, Intent, PARTS_MAX};
 use atoll_core::text::Text;
 use atoll_core::types::{self, FieldKind};
 use atoll_core::view::{self, Answer, Lens};
@@ -113,12 +113,11 @@ pub(super) fn decide(then: Option<&Shown>, now: Option<&Shown>) -> Option<Change
     })
 }
 
-/// The writes that make a key what it was `then`, unless it has changed since it had the fingerprint `seen`.
+/// The writes that make a key what it was `then`. They have no precondition yet.
 pub(super) fn intents(
     lens: &Lens<'_>,
     key: &Key,
     then: Option<&Shown>,
-    seen: u128,
 ) -> serde_json::Result<Vec<Intent>> {
     let mut actions = Vec::new();
     if lens.spec.rules.has_minimum {
@@ -141,12 +140,11 @@ pub(super) fn intents(
     }
     let stays = lens.spec.rules.expires_after_ms.map(|_| Expiry::Never);
     let expiry = then.and_then(|then| then.expires.map(Expiry::At).or(stays));
-    let intent = |(place, action)| Intent {
-        precondition: (place == 0).then_some(Precondition::Matches(seen)),
+    let intent = |action: Action| Intent {
         expiry,
         ..Intent::new(lens.spec.name.clone(), key.clone(), action)
     };
-    Ok(actions.into_iter().enumerate().map(intent).collect())
+    Ok(actions.into_iter().map(intent).collect())
 }
 
 /// Values pass as the text that they are.

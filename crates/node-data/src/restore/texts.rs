@@ -11,6 +11,7 @@ use atoll_core::{CollectionName, Key, VersionVector, view};
 use atoll_store::texts::Reader;
 
 use super::large_keys::LOOKS_INCOMPLETE;
+use super::recheck::{self, ATTEMPTS_MAX, Observed, Verdict};
 use super::restoring::{Past, Restore};
 use super::reverting::Change;
 use super::writing_back::{KeyWrite, WritingBack};
@@ -19,8 +20,6 @@ use crate::{DataError, Text};
 use atoll_node_host::memory::MemoryError;
 use atoll_node_region::backup::jobs::Failure;
 
-/// A compaction between the read and the write fails the write's condition, so the text is read again.
-const ATTEMPTS_MAX: usize = 8;
 /// Leaves space for the rest of the log entry.
 const UPDATE_BYTES_MAX: usize = ENTRY_BYTES_MAX - (64 << 10);
 
@@ -63,7 +62,10 @@ impl Restore {
             collection: collection.clone(),
             key: key.clone(),
         };
+        let mut previous: Option<Observed> = None;
+        // A compaction between the read and the write fails the write's condition, so the text is read again.
         for attempt in 0..ATTEMPTS_MAX {
+            let applied = self.data.node().vector();
             let (scratch, name) = (Arc::clone(&past.scratch), text.name());
             let began = self.newer.than.clone();
             let read = text.read(move |now| {
@@ -98,7 +100,21 @@ impl Restore {
                 }
                 Err(error) => return Err(error.into()),
             };
-            let must_keep = is_newer || is_edited || (attempt > 0 && is_erased);
+            let mut must_keep = is_newer || is_edited;
+            // A purge or a drop leaves no edit, so only the log shows whether it came after the previous read.
+            if is_erased
+                && !must_keep
+                && let Some(before) = previous.take()
+            {
+                match recheck::one(&self.data, collection, &key, before, attempt).await? {
+                    Verdict::Retry(_) => {}
+                    Verdict::ClientWrite => must_keep = true,
+                    Verdict::GiveUp(why) => {
+                        writing.count(collection, &key, Err(why.to_owned()));
+                        return Ok(());
+                    }
+                }
+            }
             let change = self.allowed(past, change, must_keep);
             if change == Change::Keep && is_incomplete {
                 writing.count(collection, &key, Err(LOOKS_INCOMPLETE.to_owned()));
@@ -114,12 +130,19 @@ impl Restore {
                 ..TextChange::Restore(()).intent(collection.clone(), key.clone())
             };
             let intents = actions.into_iter().enumerate().map(intent).collect();
+            let observed = Observed {
+                fingerprint: seen,
+                applied,
+                needs_check: false,
+            };
+            previous = Some(observed.clone());
             let write = KeyWrite {
                 collection: collection.clone(),
                 key: key.clone(),
                 change,
                 intents,
                 is_large: false,
+                observed,
             };
             let further = |action: Action| Intent {
                 precondition: Some(Precondition::Present),

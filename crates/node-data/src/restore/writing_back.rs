@@ -12,6 +12,7 @@ use atoll_core::retries::Generation;
 use atoll_core::{CollectionName, Key, Level, VersionVector};
 
 use super::large_keys;
+use super::recheck::{self, Observed, Verdict};
 use super::reverting::Change;
 use crate::{Data, DataError, Write};
 use atoll_node_host::memory::{Pool, Reservation};
@@ -37,10 +38,14 @@ pub(super) struct KeyWrite {
     pub(super) intents: Vec<Intent>,
     /// See [`large_keys::is_large`].
     pub(super) is_large: bool,
+    /// What the precondition in `intents` requires.
+    pub(super) observed: Observed,
 }
 
 pub(super) struct WritingBack {
     data: Data,
+    /// Writes whose precondition has failed. Empty outside [`WritingBack::write`].
+    stale: Vec<KeyWrite>,
     waiting: Vec<(KeyWrite, Rejection)>,
     waiting_memory: Reservation,
     pub(super) restored: BTreeMap<CollectionName, Restored>,
@@ -58,15 +63,66 @@ impl WritingBack {
         WritingBack {
             waiting_memory: data.memory().empty(Pool::Requests),
             data,
+            stale: Vec::new(),
             waiting: Vec::new(),
             restored: restored.collect(),
         }
     }
 
+    /// Writes keys, and retries those that only maintenance has changed since they were read.
+    pub(super) async fn write(
+        &mut self,
+        mut writes: Vec<KeyWrite>,
+        has_sums: bool,
+    ) -> Result<(), Failure> {
+        let mut attempts = 0_u32;
+        // `recheck` limits the attempts.
+        while !writes.is_empty() {
+            attempts += 1;
+            if has_sums {
+                self.write_sums(writes).boxed().await?;
+            } else {
+                self.write_all(writes, attempts == 1).boxed().await?;
+            }
+            writes = self.recheck_stale(attempts).boxed().await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the writes to retry, and counts the others.
+    async fn recheck_stale(&mut self, attempts: u32) -> Result<Vec<KeyWrite>, Failure> {
+        let mut collections = BTreeMap::<CollectionName, Vec<KeyWrite>>::new();
+        for write in std::mem::take(&mut self.stale) {
+            let name = write.collection.clone();
+            collections.entry(name).or_default().push(write);
+        }
+        let mut retries = Vec::new();
+        for (collection, writes) in collections {
+            let keys: Vec<(Key, Observed)> = writes
+                .iter()
+                .map(|write| (write.key.clone(), write.observed.clone()))
+                .collect();
+            let verdicts = recheck::many(&self.data, &collection, keys, attempts).await?;
+            for (mut write, verdict) in writes.into_iter().zip(verdicts) {
+                match verdict {
+                    Verdict::Retry(observed) => {
+                        observed.guard(&mut write.intents);
+                        retries.push(KeyWrite { observed, ..write });
+                    }
+                    Verdict::ClientWrite => self.count(&collection, &write.key, Ok(Change::Keep)),
+                    Verdict::GiveUp(why) => {
+                        self.count(&collection, &write.key, Err(why.to_owned()));
+                    }
+                }
+            }
+        }
+        Ok(retries)
+    }
+
     /// At once; else those of each home at once; else one by one.
-    pub(super) async fn write_all(&mut self, writes: Vec<KeyWrite>) -> Result<(), Failure> {
+    async fn write_all(&mut self, writes: Vec<KeyWrite>, is_first: bool) -> Result<(), Failure> {
         let mut homes = BTreeMap::<_, Vec<KeyWrite>>::new();
-        for write in self.write_together(writes).await? {
+        for write in self.write_together(writes, is_first).await? {
             let home = self
                 .data
                 .home_of(&Write::of(write.intents.clone()).request, true);
@@ -75,7 +131,7 @@ impl WritingBack {
         let has_several = homes.len() > 1;
         for mut writes in homes.into_values() {
             if has_several {
-                writes = self.write_together(writes).await?;
+                writes = self.write_together(writes, is_first).await?;
             }
             for write in writes {
                 let (write, sent) = send_key(self.data.clone(), write).await?;
@@ -110,15 +166,25 @@ impl WritingBack {
         Ok(true)
     }
 
-    /// Gives them back if they are refused, or too many.
-    async fn write_together(&mut self, writes: Vec<KeyWrite>) -> Result<Vec<KeyWrite>, Failure> {
+    /// Gives them back if they are refused, or too many. A first attempt with a failed precondition is rechecked as a whole, because
+    /// keys may refer to each other. Later attempts are not, so that busy keys cannot use up the attempts of the others.
+    async fn write_together(
+        &mut self,
+        writes: Vec<KeyWrite>,
+        is_first: bool,
+    ) -> Result<Vec<KeyWrite>, Failure> {
         let fits = writes.iter().map(|one| one.intents.len()).sum::<usize>() <= PARTS_MAX
             && writes.iter().map(KeyWrite::bytes).sum::<usize>() <= TOGETHER_BYTES_MAX;
         if writes.len() < 2 || !fits {
             return Ok(writes);
         }
         let together = writes.iter().flat_map(|one| one.intents.clone()).collect();
-        if !matches!(send(&self.data, Write::of(together)).await?, Sent::Done(_)) {
+        let sent = send(&self.data, Write::of(together)).await?;
+        if is_first && matches!(sent, Sent::Refused(Rejection::PreconditionFailed(_))) {
+            self.stale.extend(writes);
+            return Ok(Vec::new());
+        }
+        if !matches!(sent, Sent::Done(_)) {
             return Ok(writes);
         }
         for write in writes {
@@ -128,7 +194,7 @@ impl WritingBack {
     }
 
     /// Each under an idempotency key, so that sums count once when two regions restore them while they are cut off.
-    pub(super) async fn write_sums(&mut self, writes: Vec<KeyWrite>) -> Result<(), Failure> {
+    async fn write_sums(&mut self, writes: Vec<KeyWrite>) -> Result<(), Failure> {
         let data = self.data.clone();
         let sending = stream::iter(writes).map(move |write| send_key(data.clone(), write));
         let mut sent = sending.buffered(AT_ONCE).boxed();
@@ -146,7 +212,7 @@ impl WritingBack {
             let none = self.data.memory().empty(Pool::Requests);
             let _retried = std::mem::replace(&mut self.waiting_memory, none);
             let writes = waiting.into_iter().rev().map(|(write, _)| write);
-            self.write_all(writes.collect()).await?;
+            self.write(writes.collect(), false).await?;
             if self.waiting.len() == before {
                 break;
             }
@@ -182,7 +248,7 @@ impl WritingBack {
     fn note(&mut self, write: KeyWrite, sent: Sent) {
         let outcome = match sent {
             Sent::Done(_) | Sent::Repeated => Ok(write.change),
-            Sent::Refused(Rejection::PreconditionFailed(_)) => Ok(Change::Keep),
+            Sent::Refused(Rejection::PreconditionFailed(_)) => return self.stale.push(write),
             Sent::Refused(why)
                 if may_wait(&why) && self.waiting_memory.bytes() < WAITING_BYTES_MAX =>
             {
