@@ -25,9 +25,24 @@ pub(super) async fn read<T: Send + 'static>(
     retains: Retains,
     work: impl Fn(&dyn Read, &Meter) -> Result<T, StoreError> + Send + Sync + 'static,
 ) -> Result<T, Failure> {
+    Box::pin(read_with_log(data, collection, retains, None, work)).await
+}
+
+/// Like [`read`], for `work` that also loads the log from the arrival index `log_from`.
+pub(super) async fn read_with_log<T: Send + 'static>(
+    data: &Data,
+    collection: &CollectionName,
+    retains: Retains,
+    log_from: Option<u64>,
+    work: impl Fn(&dyn Read, &Meter) -> Result<T, StoreError> + Send + Sync + 'static,
+) -> Result<T, Failure> {
     let work = Arc::new(work);
     for _ in 0..ATTEMPTS_MAX {
         let (work, name) = (Arc::clone(&work), collection.clone());
+        let turn = match log_from {
+            Some(from) => data.node().raft().reading_turn(from).await,
+            None => None,
+        };
         let attempt = data.read_for_job(retains, move |live, meter| {
             if deferred::exist_in(live, &name)? {
                 return Ok(None);
@@ -39,6 +54,8 @@ pub(super) async fn read<T: Send + 'static>(
                 .map_or_else(|| error.to_string(), ToString::to_string);
             Failure::new(error.reason(), cause)
         })?;
+        // A deferred delete needs commits, for which the holder of a turn must not wait.
+        drop(turn);
         if let Some(found) = found {
             return Ok(found);
         }

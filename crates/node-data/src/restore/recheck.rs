@@ -35,7 +35,7 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
 /// Other readers of the log get a turn after this much.
 const LOG_PAGE_BYTES: usize = 1 << 20;
 pub(super) const EXHAUSTED: &str = "the key changed during every attempt; repeat the restore";
-const TRUNCATED: &str = "the key changed, and the log no longer shows whether a client changed it; repeat the restore with --keep-after";
+const TRUNCATED: &str = "the key changed, and the log no longer shows whether a client changed it; run `atoll backup create`, then repeat the restore with --keep-after";
 
 /// A key as the restore has read it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,17 +66,22 @@ pub(super) async fn many(
         tokio::time::sleep(BACKOFF_STEP * (attempts - 1)).await;
     }
     let mut names: Vec<(CollectionName, Option<Key>)> = Vec::new();
-    for (key, _) in &keys {
+    let mut seen_by_all = VersionVector::clone(&data.node().vector());
+    for (key, observed) in &keys {
+        seen_by_all = seen_by_all.meet(&observed.applied);
         names.push((collection.clone(), Some(key.clone())));
     }
     // If this region still lacks the change, the next attempt fails like the last.
     let _ = data.reach_homes(&names, CATCH_UP_TIMEOUT).boxed().await;
     let (reader, name) = (data.clone(), collection.clone());
+    // After a truncation, the search can begin anywhere.
+    let log_from: u64 = data.node().raft().log.start_for(&seen_by_all).unwrap_or(0);
     // Not metered: it holds one key at a time, and the caller's page is still charged.
-    let read = live_state::read(
+    let read = live_state::read_with_log(
         data,
         collection,
         Retains::Response,
+        Some(log_from),
         move |live: &dyn Read, _| {
             let (catalog, now_ms) = (reader.node().catalog(), reader.expiry_time_ms());
             match catalog.lens(&name) {
@@ -118,14 +123,14 @@ impl Observed {
     }
 }
 
-/// Returns whether the precondition needs a separate intent: a write first replaces an expired Document with a tombstone,
-/// which would fail the write's own precondition.
+/// Returns whether the precondition needs a separate intent. A put first removes an expired key, which leaves a Document's
+/// tombstone or a Mixed key's counter totals. Those would fail the put's own precondition.
 pub(super) fn hide_expired(lens: &Lens<'_>, slots: &mut Slots, now_ms: u64) -> bool {
     let was_stored = !slots.is_empty();
     expiry::hide(slots, || now_ms);
     was_stored
         && slots.is_empty()
-        && lens.spec.data_type == DataType::Document
+        && matches!(lens.spec.data_type, DataType::Document | DataType::Mixed)
         && lens.level >= Level::CHECKS
 }
 

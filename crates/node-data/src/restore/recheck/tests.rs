@@ -7,6 +7,7 @@ use bytes::Bytes;
 use atoll_core::collection::Rules;
 use atoll_core::expiry::{Expires, Expiry};
 use atoll_core::intent::Rejection;
+use atoll_core::types::mixed::{Batch, COMMANDS, Call, Protocol, Scope};
 use atoll_core::{CollectionSpec, Policy, ReplicaId, StoreId, Timestamp, UpdateDelete, Value};
 use atoll_store::engine::MemoryEngine;
 use atoll_store::{Command, Identity, Outcome, Region, Request, Upkeep, records};
@@ -206,6 +207,32 @@ fn a_key_is_restored_after_it_expires_between_read_and_write() {
             store.assert_retry_restores(observed);
         }
     }
+}
+
+#[test]
+fn an_expired_redis_counter_is_restored_before_its_garbage_collection() {
+    let call = |name: &str, arguments: &[&'static str]| Call {
+        command: COMMANDS.iter().find(|one| one.name == name).unwrap(),
+        arguments: arguments.iter().copied().map(Bytes::from).collect(),
+        seed: 0,
+    };
+    let batch = Batch {
+        scope: Arc::new(Scope {
+            database: collection(),
+            prefixes: BTreeMap::new(),
+        }),
+        calls: vec![
+            call("hincrby", &["k", "a", "5"]),
+            call("expire", &["k", "1"]),
+        ],
+        watched: Vec::new(),
+        protocol: Protocol::Resp2,
+    };
+    let mut store = Store::new(DataType::Mixed);
+    store.write(batch.intents()).unwrap();
+    let observed = store.observe();
+    store.now_ms += 60_000;
+    store.assert_retry_restores(observed);
 }
 
 #[test]
