@@ -41,6 +41,8 @@ pub(super) struct Machine {
     /// What its node is told after every start.
     pub(super) settings: RefCell<Option<RegionSettings>>,
     disk: RefCell<Arc<MemoryEngine>>,
+    /// What was durable on each disk that the machine has lost.
+    lost_disks: RefCell<Vec<MemoryEngine>>,
     power: RefCell<Power>,
     node: RefCell<Option<Node>>,
     /// Tells the node that lives now to stop. Each has its own: what one was told is nothing to the next.
@@ -62,6 +64,7 @@ impl Machine {
             config: RefCell::new(config),
             settings: RefCell::default(),
             disk: RefCell::default(),
+            lost_disks: RefCell::default(),
             power: RefCell::new(Power::on()),
             node: RefCell::default(),
             stop: RefCell::default(),
@@ -211,11 +214,12 @@ impl Machine {
 
     /// Puts an empty disk in.
     pub(super) fn lose_disk(&self) {
-        *self.disk.borrow_mut() = Arc::default();
+        self.replace_disk(MemoryEngine::default());
     }
 
     /// Puts another disk in.
     pub(super) fn replace_disk(&self, disk: MemoryEngine) {
+        self.lost_disks.borrow_mut().push(self.durable());
         *self.disk.borrow_mut() = Arc::new(disk);
     }
 
@@ -226,6 +230,11 @@ impl Machine {
     /// What a crash now would leave at worst.
     pub(super) fn durable(&self) -> MemoryEngine {
         self.disk.borrow().crash(usize::MAX)
+    }
+
+    /// Whether `holds` is true for the durable contents of the current disk, or of a lost one.
+    pub(super) fn has_persisted(&self, holds: impl Fn(&MemoryEngine) -> bool) -> bool {
+        holds(&self.durable()) || self.lost_disks.borrow().iter().any(holds)
     }
 
     /// What it holds.

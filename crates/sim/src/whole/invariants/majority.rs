@@ -4,12 +4,15 @@
 //! So a leader that was replaced acknowledges nothing: those that replaced it are a majority, too, and what
 //! they do not have is on no majority's disks.
 //!
+//! A disk can be lost while the acknowledgement is in transit, which no node can prevent. A lost disk therefore counts for
+//! the writes that were durable on it. `acknowledged` checks that those writes survive.
+//!
 //! Seen to fail: disks that say that they sync and do not (`Mischief::LyingDisks`, kept as a test).
 
 use std::ops::Bound;
 use std::rc::Rc;
 
-use atoll_store::engine::{Direction, Family, Read};
+use atoll_store::engine::{Direction, Family, MemoryEngine, Read};
 
 use super::super::machine::Machine;
 use crate::Violation;
@@ -26,7 +29,7 @@ pub(in crate::whole) fn check(
 ) -> Result<(), Violation> {
     let nodes = machines.iter().filter(|machine| machine.region == region);
     let holders: Vec<&str> = nodes
-        .filter(|machine| holds(machine, idempotency_key.as_bytes()))
+        .filter(|machine| machine.has_persisted(|disk| holds(disk, idempotency_key.as_bytes())))
         .map(|machine| machine.name.as_str())
         .collect();
     if holders.len() > voters / 2 {
@@ -38,8 +41,7 @@ pub(in crate::whole) fn check(
     Err(Violation::new(NAME, what))
 }
 
-fn holds(machine: &Machine, needle: &[u8]) -> bool {
-    let durable = machine.durable();
+fn holds(durable: &MemoryEngine, needle: &[u8]) -> bool {
     [Family::Raft, Family::Arrival].into_iter().any(|family| {
         let mut is_there = false;
         let (all, back) = (Bound::Unbounded, Direction::Backward);
@@ -54,4 +56,46 @@ fn holds(machine: &Machine, needle: &[u8]) -> bool {
         });
         is_there
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use atoll_store::engine::Batch;
+
+    use super::*;
+    use crate::dice::Dice;
+    use crate::whole::store::Plan;
+
+    const KEY: &str = "request-1";
+
+    fn region() -> Vec<Rc<Machine>> {
+        let plan = Plan::region_of_three();
+        plan.machines(&mut Dice::new(1), false).unwrap()
+    }
+
+    fn append(machine: &Machine, sync: bool) {
+        let mut batch = Batch::new();
+        batch.put(Family::Raft, b"1", KEY.as_bytes());
+        machine.disk().append(&batch, sync).unwrap();
+    }
+
+    #[test]
+    fn a_lost_disk_counts_only_for_writes_that_it_had_synced() {
+        for sync in [true, false] {
+            let machines = region();
+            append(&machines[0], true);
+            append(&machines[1], sync);
+            machines[1].lose_disk();
+            assert_eq!(check(&machines, 0, 3, KEY).is_ok(), sync);
+        }
+    }
+
+    #[test]
+    fn two_disks_of_one_node_are_not_a_majority() {
+        let machines = region();
+        append(&machines[0], true);
+        machines[0].lose_disk();
+        append(&machines[0], true);
+        assert!(check(&machines, 0, 3, KEY).is_err());
+    }
 }
