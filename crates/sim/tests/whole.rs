@@ -88,6 +88,13 @@ fn a_leader_that_comes_back_shows_nothing_old() {
     }
 }
 
+#[test]
+fn a_schedule_settles_after_late_topologies_that_name_a_departed_region() {
+    let played = play(1, &["--scenario", "late-topology"]);
+    assert_eq!(played.violation, None);
+    assert_eq!(played.report.drained + played.report.removed, 1);
+}
+
 /// Everything that is said of a schedule. With `stalls`, its process stands still again and again.
 fn trace(seed: u64, stalls: bool) -> String {
     let program = Command::new(env!("CARGO_BIN_EXE_atoll-sim"))

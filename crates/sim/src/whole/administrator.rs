@@ -1,7 +1,7 @@
 //! An administrator: asks nodes for changes of the store, one after the other, while everything else goes on.
 
 use std::cell::{Cell, RefCell};
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -45,6 +45,8 @@ pub(super) struct Desk {
     pub(super) orders: RefCell<VecDeque<(Order, Vec<String>)>>,
     pub(super) done: RefCell<Vec<Done>>,
     pub(super) is_busy: Cell<bool>,
+    /// Addresses in regions that have left. Retrying there would use up the time that the store has to settle.
+    pub(super) departed: RefCell<BTreeSet<String>>,
 }
 
 impl Desk {
@@ -64,18 +66,14 @@ pub(super) struct Administrator {
     pub(super) network: Network,
     pub(super) dice: Dice,
     pub(super) history: Shared,
-    pub(super) stop: Rc<Cell<bool>>,
 }
 
 impl Administrator {
-    /// Works until told to stop and nothing is left to do.
+    /// Works until the schedule ends.
     pub(super) async fn run(mut self) {
         loop {
             let next = self.desk.orders.borrow_mut().pop_front();
             let Some((order, servers)) = next else {
-                if self.stop.get() {
-                    return;
-                }
                 tokio::time::sleep(Duration::from_millis(20)).await;
                 continue;
             };
@@ -86,11 +84,14 @@ impl Administrator {
         }
     }
 
-    /// Asks until it is done or refused for good.
+    /// Asks until it is done or refused for good, or the region that is asked has left.
     async fn carry_out(&mut self, order: &Order, servers: &[String]) -> Option<u16> {
         let (mut last, mut lost) = (None, None);
         for _ in 0..ATTEMPTS {
             let server = self.dice.pick(servers).clone();
+            if self.desk.departed.borrow().contains(&server) {
+                break;
+            }
             let (status, text) = match self.ask(&server, order, lost).await {
                 Ok((status, text)) => (Some(status), text),
                 Err(error) => (None, error),

@@ -81,6 +81,7 @@ impl Torment<'_> {
             }
         }
         self.stops[region].set(true);
+        self.desk.departed.borrow_mut().extend(self.servers(region));
         self.departures.left.insert(region);
     }
 

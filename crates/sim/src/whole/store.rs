@@ -64,6 +64,16 @@ impl Plan {
         }
     }
 
+    /// Two regions of one node.
+    pub(super) fn two_regions() -> Plan {
+        Plan {
+            regions: 2,
+            formed: 2,
+            nodes: 1,
+            ..Plan::region_of_three()
+        }
+    }
+
     /// All machines, each with an empty disk.
     pub(super) fn machines(
         &self,

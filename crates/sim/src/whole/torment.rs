@@ -79,6 +79,8 @@ pub enum Scenario {
     RestartedLeader,
     /// A region of three whose leaders are cut off from their followers again and again, and not from clients.
     IsolatedLeader,
+    /// One of two regions leaves, and topologies that still name it are requested as the schedule ends.
+    LateTopology,
     /// Regions are away for longer than the log is kept, or lose their data.
     Absence,
     /// Features meet on the same keys during partial failures.
@@ -92,6 +94,7 @@ impl Scenario {
         match word {
             "absence" => Some(Scenario::Absence),
             "features" => Some(Scenario::Features(features::Options::default())),
+            "late-topology" => Some(Scenario::LateTopology),
             "seeded" => Some(Scenario::Seeded),
             "restarted-leader" => Some(Scenario::RestartedLeader),
             "isolated-leader" => Some(Scenario::IsolatedLeader),
@@ -131,7 +134,7 @@ pub(super) struct Torment<'a> {
     history: Shared,
     /// Machines that take themselves for leaders, in the order in which they came to.
     leading: Vec<usize>,
-    stop: Rc<Cell<bool>>,
+    have_clients_stopped: Rc<Cell<bool>>,
 }
 
 /// What a panic said: the runtime keeps it to itself.
@@ -149,6 +152,7 @@ pub(super) fn play(schedule: Schedule) -> Played {
             return features::play(schedule.seed, options, schedule.is_shown);
         }
         Scenario::Absence => Plan::for_absence(&mut dice),
+        Scenario::LateTopology => Plan::two_regions(),
         Scenario::Seeded => Plan::draw(&mut dice),
         Scenario::RestartedLeader | Scenario::IsolatedLeader => Plan::region_of_three(),
     };
@@ -200,7 +204,7 @@ impl<'a> Torment<'a> {
             scenario: schedule.scenario,
             mischief: schedule.mischief,
             desk: Rc::default(),
-            stop: Rc::default(),
+            have_clients_stopped: Rc::default(),
             machines,
             plan,
             dice,
@@ -250,11 +254,29 @@ impl<'a> Torment<'a> {
                 Scenario::Seeded | Scenario::Absence | Scenario::Features(_) => self.harm()?,
                 Scenario::RestartedLeader => self.kill_leaders_shortly(),
                 Scenario::IsolatedLeader => self.isolate_leaders_shortly(),
+                Scenario::LateTopology => return self.play_late_topology(),
             }
             self.step()?;
         }
         self.heal_all();
         self.go_on(CALM)?;
+        self.settle_and_check()
+    }
+
+    fn play_late_topology(&mut self) -> Result<(), Violation> {
+        self.go_on(CALM)?;
+        for _ in 0..3 {
+            self.change_topology();
+        }
+        let delayed = self.desk.orders.take();
+        self.region_leaves();
+        self.go_on(CALM)?;
+        self.come_and_go_at_last()?;
+        for (order, _) in delayed {
+            for region in 0..self.plan.regions {
+                self.desk.order(order.clone(), self.servers(region));
+            }
+        }
         self.settle_and_check()
     }
 
@@ -280,7 +302,6 @@ impl<'a> Torment<'a> {
             network: Network::Other(Arc::new(Card(Power::on()))),
             dice: Dice::new(self.dice.draw()),
             history: Rc::clone(&self.history),
-            stop: Rc::clone(&self.stop),
         }
     }
 
@@ -316,19 +337,22 @@ impl<'a> Torment<'a> {
             }
         }
         let administrator = self.administrator();
-        let people = RefCell::new(Some((clients, administrator)));
+        let stopped = Rc::clone(&self.have_clients_stopped);
+        let people = RefCell::new(Some((clients, administrator, stopped)));
         self.sim.host(CLIENTS, move || {
             let people = people.take();
             async move {
-                let Some((clients, administrator)) = people else {
+                let Some((clients, administrator, stopped)) = people else {
                     return Ok(());
                 };
                 let clients = clients.into_iter().map(Client::run);
-                let mut running: Vec<_> = clients.map(tokio::task::spawn_local).collect();
-                running.push(tokio::task::spawn_local(administrator.run()));
+                let running: Vec<_> = clients.map(tokio::task::spawn_local).collect();
+                let administrator = tokio::task::spawn_local(administrator.run());
                 for client in running {
                     client.await?;
                 }
+                stopped.set(true);
+                administrator.await?;
                 Ok(())
             }
         });
@@ -417,19 +441,25 @@ impl<'a> Torment<'a> {
     /// Clients stop, and everything comes to rest; then all invariants are checked.
     fn settle_and_check(&mut self) -> Result<(), Violation> {
         self.come_and_go_at_last()?;
-        self.stop.set(true);
         for stop in &self.stops {
             stop.set(true);
         }
         let until = self.sim.elapsed() + SETTLED_WITHIN;
-        while self.sim.is_host_running(CLIENTS) || !self.is_quiet() {
+        loop {
+            if self.have_clients_stopped.get() && self.is_quiet() {
+                // The last commit is known to all followers, and applied, a heartbeat later.
+                self.go_on(Duration::from_secs(2))?;
+                if self.is_settled() {
+                    break;
+                }
+            }
+            // A drain or a topology that was requested during the faults can still take effect.
+            self.go_on_with_departures();
             self.go_on(Duration::from_millis(20))?;
             if self.sim.elapsed() > until {
                 return Err(Violation::new("comes-to-rest", self.restless()));
             }
         }
-        // The last commit is known to all followers, and applied, a heartbeat later.
-        self.go_on(Duration::from_secs(2))?;
         self.say("at rest");
         self.spoil()?;
         let ends = self.ends()?;
@@ -520,7 +550,10 @@ impl<'a> Torment<'a> {
             format!("\n  {name} {state:?}, leads: {leads}, {vector:?}, {recovery:?}")
         };
         let lines: String = self.machines.iter().map(line).collect();
-        format!("after {SETTLED_WITHIN:?} without faults:{lines}")
+        let (settled, idle) = (self.is_settled(), self.desk.is_idle());
+        format!(
+            "after {SETTLED_WITHIN:?} without faults (members and topology settled: {settled}, administrator idle: {idle}):{lines}"
+        )
     }
 
     pub(super) fn say(&self, line: &str) {
