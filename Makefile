@@ -160,6 +160,7 @@ verify: setup ## check formatting, lints, docs, dependencies, licences and gener
 	python3 scripts/lint.py
 	python3 scripts/purity.py
 	python3 scripts/built_once.py
+	python3 tests/build_cache.py
 	home=$$(PREBUILT=yes scripts/prebuilt.sh $(CARGO_DENY)); if deny=$$(command -v "$${home:+$$home/bin/}cargo-deny"); then "$$deny" --locked check licenses bans; \
 		else scripts/skip.sh dependencies "cargo-deny is missing: install it, or micromamba (x86-64 Linux)"; fi
 	python3 scripts/watching.py

@@ -200,7 +200,7 @@ mod tests {
     /// Caught: `atoll conflicts list COLLECTION`, which wants `--collection`.
     #[test]
     fn runbooks_name_commands_that_there_are() {
-        let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/runbooks");
+        let directory = "../../docs/runbooks";
         let mut count = 0;
         for page in std::fs::read_dir(directory).unwrap() {
             let page = page.unwrap().path();

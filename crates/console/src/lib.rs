@@ -55,7 +55,7 @@ mod tests {
 
     #[test]
     fn all_files_of_the_page_are_served_and_have_200_kb_at_most() {
-        let files = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/page")).unwrap();
+        let files = std::fs::read_dir("page").unwrap();
         let names = files.map(|one| one.unwrap().file_name().into_string().unwrap());
         let served = names
             .filter(|name| !name.ends_with(".d.ts"))

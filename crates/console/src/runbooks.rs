@@ -94,7 +94,7 @@ mod tests {
 
     #[test]
     fn every_page_is_in_the_program_and_every_finding_has_one() {
-        let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/runbooks");
+        let directory = "../../docs/runbooks";
         let files = std::fs::read_dir(directory).unwrap().map(|file| {
             let file = file.unwrap().path();
             file.file_stem().unwrap().to_str().unwrap().to_owned()

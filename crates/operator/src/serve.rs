@@ -217,7 +217,7 @@ mod tests {
             objects: [(Kind::Service, 2)].into(),
         });
         let text = metrics.render();
-        let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/metrics.md");
+        let page = "../../docs/metrics.md";
         let page = std::fs::read_to_string(page).unwrap();
         let (_, page) = page.split_once("## Operator").unwrap();
         let cells = |line: &str| line.split('|').map(|c| c.trim().replace('`', "")).collect();

@@ -11,9 +11,7 @@ use atoll_api::manifest::{
 use atoll_api::topology::links;
 
 fn sample(name: &str) -> String {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("../../manifests/samples")
-        .join(name);
+    let path = Path::new("../../manifests/samples").join(name);
     fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 

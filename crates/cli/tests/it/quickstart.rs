@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::support::dev::{Dev, program};
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/quickstart.md");
+const PAGE: &str = "../../docs/quickstart.md";
 
 #[test]
 fn the_tour_runs_and_reads_the_values_that_it_describes() {

@@ -37,7 +37,7 @@ struct Noted {
 }
 
 fn fixture(commit: &str, name: &str) -> PathBuf {
-    let released = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released");
+    let released = std::path::absolute("tests/released").unwrap();
     released.join(commit).join(name)
 }
 

@@ -242,7 +242,7 @@ fn what_is_switched_off_counts_and_shows_nothing_and_still_knows_how_many_reques
 /// renamed.
 #[test]
 fn docs_list_what_is_served() {
-    let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/metrics.md");
+    let page = "../../docs/metrics.md";
     let page = std::fs::read_to_string(page).unwrap();
     let (_, page) = page.split_once("## Nodes").unwrap();
     let (page, _) = page.split_once("## Operator").unwrap();

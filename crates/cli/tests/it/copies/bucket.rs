@@ -27,7 +27,7 @@ impl Bucket {
                 _folder: folder,
             });
         }
-        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scripts/buckets");
+        let script = "../../scripts/buckets";
         let mut server = Command::new(script)
             .arg(kind)
             .stdin(Stdio::piped())

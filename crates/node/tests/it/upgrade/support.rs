@@ -1,7 +1,7 @@
 //! The fixtures, and a store of two regions that starts empty or from them.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -16,8 +16,8 @@ pub(crate) const REGIONS: [&str; 2] = ["eu", "us"];
 const A_DAY_LATER_MS: i64 = 1_798_247_600_000;
 
 pub(crate) fn fixture(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("tests/released/33ac2a2")
+    std::path::absolute("tests/released/33ac2a2")
+        .unwrap()
         .join(name)
 }
 
