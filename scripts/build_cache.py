@@ -26,14 +26,17 @@ class Source(TypedDict):
 
 
 class Record(TypedDict):
+    clone: str
     sources: dict[str, Source]
     # The last change to each of Cargo's fingerprint directories.
     built_ns: dict[str, int]
 
 
 def restore(directory: Path, record: Record) -> Record:
+    # Clippy tracks only the configuration file that it found.
+    has_new_lints = any(path.name == "clippy.toml" and str(path) not in record["sources"] for path in files())
     for fingerprint, built_ns in builds(directory).items():
-        if record["built_ns"].get(fingerprint) != built_ns:
+        if has_new_lints or record["built_ns"].get(fingerprint) != built_ns or tracks_other_clone(directory / fingerprint, record.get("clone", "")):
             shutil.rmtree(directory / fingerprint)
     sources: dict[str, Source] = {}
     for path in files():
@@ -46,14 +49,19 @@ def restore(directory: Path, record: Record) -> Record:
         sources[str(path)] = {"sha256": sha256, "modified_ns": path.stat().st_mtime_ns}
     unchanged = sum(source == record["sources"].get(name) for name, source in sources.items())
     print(f"build cache: {unchanged} of {len(sources)} files are unchanged")
-    return {"sources": sources, "built_ns": builds(directory)}
+    return {"clone": str(Path.cwd()), "sources": sources, "built_ns": builds(directory)}
 
 
 def save(directory: Path, record: Record) -> Record:
     """Omits files that were edited since `restore`, because a build may have read either version."""
     modified_ns = {str(path): path.stat().st_mtime_ns for path in files()}
     sources = {name: source for name, source in record["sources"].items() if modified_ns.get(name) == source["modified_ns"]}
-    return {"sources": sources, "built_ns": builds(directory)}
+    return {"clone": str(Path.cwd()), "sources": sources, "built_ns": builds(directory)}
+
+
+def tracks_other_clone(fingerprint: Path, clone: str) -> bool:
+    """Cargo tracks a file outside its crate by absolute path, so it would check the earlier clone's copy for changes."""
+    return Path(clone) != Path.cwd() and any(os.fsencode(f"{clone}/") in file.read_bytes() for file in fingerprint.glob("dep-*"))
 
 
 def files() -> list[Path]:
@@ -78,7 +86,7 @@ def main() -> None:
     try:
         record: Record = json.loads((directory / RECORD).read_bytes())
     except (FileNotFoundError, ValueError):
-        record = {"sources": {}, "built_ns": {}}
+        record = {"clone": "", "sources": {}, "built_ns": {}}
     (directory / RECORD).write_text(json.dumps(steps[sys.argv[1]](directory, record)), encoding="utf-8")
 
 

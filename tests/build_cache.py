@@ -45,6 +45,22 @@ class BuildCache(unittest.TestCase):
             clone = self.clone('env!("CARGO_MANIFEST_DIR")')
             assert self.cached_build(clone) == (str(clone), True)
 
+    def test_an_included_file_outside_the_crate_comes_from_this_clone(self):
+        for text in "12":
+            clone = self.clone('include_str!("../../page")')
+            (clone / "page").write_text(text)
+            (clone / "Cargo.toml").write_text('[workspace]\nmembers = ["member"]\n')
+            (clone / "member").mkdir()
+            (clone / "member/Cargo.toml").write_text('[package]\nname = "atoll"\nedition = "2024"\n')
+            (clone / "src").rename(clone / "member/src")
+            assert self.cached_build(clone) == (text, True)
+
+    def test_a_new_clippy_configuration_discards_every_build(self):
+        clone = self.clone("1")
+        self.cached_build(clone)
+        (clone / "clippy.toml").touch()
+        assert self.cached_build(clone) == ("1", True)
+
     def clone(self, expression):
         clone = Path(tempfile.mkdtemp(dir=self.root))
         subprocess.run(["git", "init", "--quiet", clone], check=True)
