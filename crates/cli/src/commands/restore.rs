@@ -35,7 +35,7 @@ pub(crate) struct RestoreCommand {
     /// Restore only keys with this prefix
     #[arg(long, value_name = "TEXT")]
     prefix: Option<String>,
-    /// Skip keys written after this time. Keys written during the restore are always skipped
+    /// Skip keys written after this time. Keys that get a new value during the restore are also skipped
     #[arg(long, value_name = "TIME")]
     keep_after: Option<Moment>,
     /// Read from this archive instead of the one in spec.backup. The node must be able to reach the URL

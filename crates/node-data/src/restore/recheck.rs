@@ -34,6 +34,8 @@ const BACKOFF_STEP: Duration = Duration::from_millis(100);
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
 /// Other readers of the log get a turn after this much.
 const LOG_PAGE_BYTES: usize = 1 << 20;
+/// Truncated writes may have grown a key far beyond the size that the restore has charged, so at most this much is loaded.
+const UNCHARGED_KEY_BYTES: usize = 256 << 10;
 pub(super) const EXHAUSTED: &str = "the key changed during every attempt; repeat the restore";
 const TRUNCATED: &str = "the key changed, and the log no longer shows whether a client changed it; run `atoll backup create`, then repeat the restore with --keep-after";
 
@@ -152,8 +154,16 @@ fn decide(
             verdicts.push(Verdict::ClientWrite);
             continue;
         }
-        let mut slots = query::slots(live, &lens.spec.name, key)?;
         let is_logged = before.applied.covers_all(&truncated);
+        let bytes_max = if is_logged {
+            usize::MAX
+        } else {
+            UNCHARGED_KEY_BYTES
+        };
+        let Some(mut slots) = query::slots_within(live, &lens.spec.name, key, bytes_max)? else {
+            verdicts.push(Verdict::GiveUp(TRUNCATED));
+            continue;
+        };
         let newer = Newer {
             than: VersionVector::clone(&before.applied),
             after_ms: u64::MAX,

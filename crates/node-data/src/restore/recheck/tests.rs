@@ -249,6 +249,17 @@ fn a_racing_write_is_kept_even_after_log_truncation() {
 }
 
 #[test]
+fn a_key_that_truncated_writes_have_grown_is_not_loaded() {
+    let mut store = Store::new(DataType::Register);
+    let observed = store.observe();
+    let value = Value::json(format!(r#""{}""#, "x".repeat(2 * UNCHARGED_KEY_BYTES)));
+    store.write(vec![intent(Action::Put(value))]).unwrap();
+    assert_eq!(store.verdict(observed.clone(), 1), Verdict::ClientWrite);
+    store.collect_garbage();
+    assert_eq!(store.verdict(observed, 1), Verdict::GiveUp(TRUNCATED));
+}
+
+#[test]
 fn a_racing_delete_is_not_undone_even_after_its_garbage_collection() {
     for data_type in TYPES_WITH_GARBAGE.into_iter().chain([DataType::Set]) {
         let mut store = Store::new(data_type);
