@@ -23,11 +23,10 @@ pub use self::joining::lacks_collections;
 use self::patience::{Patience, marking_slow};
 use self::probe::{is_link_up, probe};
 use crate::node::LocalRegion;
+use crate::overview_cache::discard_if_stale;
 use crate::peers::board::Link;
 use crate::remote::fetch_until;
 
-/// What was found counts for so long.
-const FRESH_FOR: Duration = Duration::from_secs(1);
 /// For how the nodes are; then for links and nodes, which their leader knows.
 const STATUS_WITHIN: Duration = Duration::from_millis(1_200);
 const REST_WITHIN: Duration = Duration::from_millis(700);
@@ -52,9 +51,8 @@ impl LocalRegion {
             Patience::Long => &self.asking.last_patient,
         };
         let mut last = cache.lock().await;
-        if let Some((at, overview)) = &*last
-            && at.elapsed() < FRESH_FOR
-        {
+        discard_if_stale(&mut last);
+        if let Some((_, overview)) = &*last {
             return Arc::clone(overview);
         }
         let regions = self.regions_to_ask();

@@ -152,6 +152,7 @@ async fn watch_disk(inner: Arc<LocalRegion>) {
         let full = full.or_else(|| inner.raft.group.lacks_room());
         inner.raft.set_full_disk(full);
         inner.state_server.release_checkpoints();
+        inner.asking.release_stale();
         chores::rest(DISK_LOOKED_AT_EVERY).await;
     }
 }

@@ -1,4 +1,4 @@
-//! Describing thousands of collections or indexes does not block other requests.
+//! Describing thousands of collections or indexes does not block other requests, and the description is freed.
 
 use std::sync::{Arc, mpsc};
 
@@ -36,5 +36,25 @@ async fn other_tasks_run_during_a_large_report() {
         })
     });
     assert_eq!(reporting.await.unwrap(), Ok(()));
+    running.stop().await;
+}
+
+#[tokio::test]
+async fn a_stale_overview_is_freed_without_another_request() {
+    let text = "store: {name: shop, id: 00000000000000aa}\nregion: eu\nlisten: 127.0.0.1:0\ndata: /nowhere\n";
+    let surroundings = Surroundings {
+        engine: Some(Arc::new(MemoryEngine::new())),
+        ..Surroundings::default()
+    };
+    let config = NodeConfig::from_yaml("node.yaml", text).unwrap();
+    let running = Box::pin(Node::start_in(config, surroundings))
+        .await
+        .unwrap();
+    let brief = Arc::downgrade(&Box::pin(running.node().overview()).await);
+    let patient = Arc::downgrade(&Box::pin(running.node().patient_overview()).await);
+    until("both overviews are freed", async || {
+        brief.strong_count() + patient.strong_count() == 0
+    })
+    .await;
     running.stop().await;
 }
