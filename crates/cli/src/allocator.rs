@@ -3,10 +3,11 @@
 //! jemalloc keeps freed pages for 10 s, which saves page faults. The memory budget has already granted that memory to the
 //! next request, whose allocations may not fit into those pages.
 
+use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use atoll_node::telemetry::process::memory_bytes;
+use atoll_node::telemetry::process::{anonymous_bytes, memory_bytes};
 use tikv_jemalloc_ctl::{Access, AsName};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(25);
@@ -36,8 +37,21 @@ pub(crate) fn purge_near_limit(limit_bytes: u64) -> std::io::Result<()> {
     builder.spawn(watch).map(drop)
 }
 
+/// Anonymous resident memory. A result above `expected_bytes` includes no freed pages.
+pub(crate) fn held_bytes(expected_bytes: usize) -> Option<usize> {
+    let mut bytes: u64 = anonymous_bytes()?;
+    if bytes > expected_bytes as u64 {
+        purge().ok()?;
+        bytes = anonymous_bytes()?;
+    }
+    usize::try_from(bytes).ok()
+}
+
 /// A decay time of zero purges all freed pages at once. `allocator.c` configures a single arena.
 fn purge() -> tikv_jemalloc_ctl::Result<()> {
+    // A concurrent purge would read zero as the configured time.
+    static TURN: Mutex<()> = Mutex::new(());
+    let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
     let decay = b"arena.0.dirty_decay_ms\0".name();
     let configured_ms: isize = decay.read()?;
     decay.write(0_isize)?;

@@ -41,7 +41,7 @@ impl Attempts {
         let Some(first) = first else {
             return Ok(None);
         };
-        let most: usize = budget.plan().request_bytes_max();
+        let most: usize = budget.measured_plan().request_bytes_max();
         let largest: usize = first + without_margin(most);
         if self.retries == 0 {
             let Some(expected) = expected_above(first, request) else {

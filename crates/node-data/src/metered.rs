@@ -66,7 +66,7 @@ impl Retains {
 impl Data {
     fn meter(&self, reservation: Reservation, retains: Retains, may_borrow: bool) -> Meter {
         Meter::new(
-            self.memory().plan(),
+            &self.memory().measured_plan(),
             reservation,
             retains,
             may_borrow,

@@ -8,10 +8,12 @@
 //! - A request that cannot wait borrows from a shared overflow when its pool is full, so one slow client excludes nobody.
 //! - Memory that a peer or a long job holds is [charged](MemoryBudget::charge). Nothing waits for it, but fewer large requests are admitted.
 //! - Once the budget is exhausted, small reservations get only their part of each pool, and each [`Backlog`] shrinks to a minimum.
+//! - Memory that nothing has reserved is [measured](MemoryBudget::measured_plan), and leaves less for large requests.
 //! - The budget decides when work runs, and whether a request is accepted. Apply sees only the allowance that a request has in the log.
 
 mod allowance;
 mod backlog;
+mod excess;
 mod plan;
 mod reclaiming;
 #[cfg(test)]
@@ -28,6 +30,8 @@ use tokio_util::sync::CancellationToken;
 
 pub use self::allowance::{AwaitingVotes, Committed, with_margin, without_margin};
 pub use self::backlog::Backlog;
+use self::excess::Excess;
+pub use self::excess::Probe;
 pub use self::plan::{Plan, Pool, STANDARD_BYTES};
 pub use self::reclaiming::Reclaimable;
 
@@ -51,6 +55,7 @@ struct Shared {
     plan: Plan,
     pools: [PoolState; Pool::ALL.len()],
     overflow: Lane,
+    excess: Excess,
     /// The reservations of [`Pool::Apply`] that no longer wait for other work to end.
     granted_bytes: AtomicUsize,
     /// See [`Committed`].
@@ -135,6 +140,7 @@ impl MemoryBudget {
             plan,
             pools,
             overflow,
+            excess: Excess::default(),
             granted_bytes: AtomicUsize::new(0),
             committed_bytes: AtomicUsize::new(0),
             awaiting_votes: AtomicUsize::new(0),
@@ -248,7 +254,7 @@ impl MemoryBudget {
     /// # Errors
     /// [`MemoryError::NodeTooSmall`].
     pub fn check(&self, pool: Pool, bytes: usize) -> Result<(), MemoryError> {
-        let checked = self.0.plan.check(bytes);
+        let checked = self.measured_plan().check(bytes);
         checked.map_err(|error| self.reject(pool, error))
     }
 
@@ -259,7 +265,7 @@ impl MemoryBudget {
 
     /// Whether all work together, with `more_bytes`, exceeds what large requests may use.
     pub fn is_exhausted(&self, more_bytes: usize) -> bool {
-        self.used_bytes().saturating_add(more_bytes) > self.0.plan.request_bytes_max()
+        self.used_bytes().saturating_add(more_bytes) > self.available_bytes()
     }
 
     fn used_bytes(&self) -> usize {
@@ -349,7 +355,7 @@ impl Reservation {
         may_borrow: bool,
     ) -> Result<(), MemoryError> {
         if bytes > self.bytes {
-            self.budget.0.plan.check(bytes)?;
+            self.budget.measured_plan().check(bytes)?;
             if self.budget.is_overdrawn(bytes, bytes - self.bytes) {
                 return Err(MemoryError::Busy);
             }

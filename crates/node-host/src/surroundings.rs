@@ -16,6 +16,8 @@ use atoll_client::otlp::Outlet;
 use atoll_client::{Duplex, Network, Stream};
 use atoll_store::engine::Engine;
 
+use crate::memory::Probe;
+
 /// What a node stands on.
 #[derive(Clone)]
 pub struct Surroundings {
@@ -27,6 +29,8 @@ pub struct Surroundings {
     pub engine: Option<Arc<dyn Engine>>,
     /// A memory limit to plan with, instead of the limit of the process.
     pub memory_limit_bytes: Option<usize>,
+    /// Measures the process, if it has a memory limit and runs only this node.
+    pub memory_probe: Option<Probe>,
     /// Milliseconds since 1970.
     pub wall_ms: fn() -> u64,
     /// Where work that blocks is done.
@@ -100,6 +104,7 @@ impl Default for Surroundings {
             listen: None,
             engine: None,
             memory_limit_bytes: None,
+            memory_probe: None,
             wall_ms: system_ms,
             work: Work::Threads,
             has_spare_worker: false,

@@ -61,6 +61,14 @@ impl LocalRegion {
             );
             self.host.tasks.spawn(spare_worker::run(disk, stop));
         }
+        if let Some(probe) = self.host.surroundings.memory_probe {
+            let memory = self.host.memory.clone();
+            memory.set_probe(probe);
+            self.chore(
+                "measure-memory",
+                memory.watch_excess(self.host.surroundings.work),
+            );
+        }
         self.time.refresh();
         self.chore(
             "confirm-clock",

@@ -37,7 +37,7 @@ impl NodeCommand {
         let (config, file) = (read(&self.config)?, self.config.clone());
         let region = config.region.clone();
         let scheme = config.client_scheme();
-        let surroundings = Surroundings {
+        let mut surroundings = Surroundings {
             logs,
             // See `Command::worker_threads`.
             has_spare_worker: true,
@@ -51,6 +51,7 @@ impl NodeCommand {
         let plan = sizing::memory_plan(&config, &surroundings).map_err(Failure::new)?;
         if let Some(limit_bytes) = plan.limit_bytes {
             allocator::purge_near_limit(limit_bytes as u64)?;
+            surroundings.memory_probe = Some(allocator::held_bytes);
         }
         let running = tokio::select! {
             started = Box::pin(Node::start_in(config, surroundings)) => {

@@ -76,6 +76,8 @@ impl MemoryBudget {
         // The turn has no deadline, like a place in the proposer's queue. It keeps new large requests out while others finish.
         let mut reservation = self.reserve(Pool::Apply, wanted).await;
         loop {
+            self.measure(reservation.bytes);
+            self.check(Pool::Apply, bytes)?;
             let spare = self.spare_bytes(request_bytes);
             if spare >= self.awaited_bytes(bytes) && self.backlogs_fit() {
                 reservation.record(spare.clamp(bytes, wanted));
@@ -190,7 +192,7 @@ impl MemoryBudget {
 
     /// How much of a reservation must be spare. Small requests never drain, and have the last eighth of the limit.
     fn awaited_bytes(&self, bytes: usize) -> usize {
-        bytes.min(self.plan().request_bytes_max() / 8 * 7)
+        bytes.min(self.measured_plan().request_bytes_max() / 8 * 7)
     }
 
     /// What other work leaves to a write. Waiting for its own reservations would never end.
@@ -201,6 +203,6 @@ impl MemoryBudget {
             .min(COMMAND_BYTES_MAX + write_bytes(COMMAND_BYTES_MAX));
         let others = reserved(&[Pool::Clients, Pool::Requests, Pool::Scripts]).saturating_sub(own)
             + reserved(&[Pool::Reads, Pool::Replication]);
-        self.plan().request_bytes_max().saturating_sub(others)
+        self.available_bytes().saturating_sub(others)
     }
 }

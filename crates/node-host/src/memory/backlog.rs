@@ -53,7 +53,7 @@ impl MemoryBudget {
         let others: usize = self
             .used_bytes()
             .saturating_sub(self.backlog_bytes(backlog));
-        BYTES_MIN.max(self.plan().request_bytes_max().saturating_sub(others))
+        BYTES_MIN.max(self.available_bytes().saturating_sub(others))
     }
 
     /// Whether a backlog would exceed its limit with `more_bytes`.

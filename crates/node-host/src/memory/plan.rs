@@ -1,6 +1,6 @@
 //! Divides a node's memory among the process itself, RocksDB and the pools.
 
-use super::MemoryError;
+use super::{MemoryError, with_margin};
 
 /// The documented pod size, which accepts every request within the documented limits.
 pub const STANDARD_BYTES: usize = 512 << 20;
@@ -78,6 +78,8 @@ pub struct Plan {
     pub cache_bytes: usize,
     /// RocksDB's write buffers.
     pub buffer_bytes: usize,
+    /// What the process holds beyond its own share, RocksDB's and all reservations. Zero unless measured.
+    pub excess_bytes: usize,
 }
 
 impl Plan {
@@ -97,6 +99,7 @@ impl Plan {
             limit_bytes,
             cache_bytes: least + spare / 3,
             buffer_bytes: BUFFER_BYTES_MAX.min(least + spare / 16),
+            excess_bytes: 0,
         }
     }
 
@@ -116,9 +119,14 @@ impl Plan {
     }
 
     /// The most that large requests may use, alone or together: seven eighths of what the limit leaves.
+    ///
+    /// The largest allowance shrinks by the whole excess. An eighth always remains, for the requests that remove its cause.
     pub fn request_bytes_max(&self) -> usize {
         self.limit_bytes.map_or(usize::MAX, |limit| {
-            limit.saturating_sub(self.fixed_bytes()).max(limit / 4) / 8 * 7
+            let planned: usize = limit.saturating_sub(self.fixed_bytes()).max(limit / 4) / 8 * 7;
+            planned
+                .saturating_sub(with_margin(self.excess_bytes))
+                .max(planned / 8)
         })
     }
 
@@ -132,11 +140,17 @@ impl Plan {
         let Some(limit_bytes) = self.limit_bytes.filter(is_exceeded) else {
             return Ok(());
         };
+        // `bytes` can be a lower bound, so the named limit also admits all that the standard size does without an excess.
+        let bytes: usize = match self.excess_bytes {
+            0 => bytes,
+            _ => bytes.max(Plan::new(None, Some(STANDARD_BYTES)).request_bytes_max()),
+        };
         // RocksDB grows with the limit, unless it is configured to be larger already.
         let suffices = |limit: &usize| {
             let mut larger = Plan::new(None, Some(*limit));
             larger.cache_bytes = larger.cache_bytes.max(self.cache_bytes);
             larger.buffer_bytes = larger.buffer_bytes.max(self.buffer_bytes);
+            larger.excess_bytes = self.excess_bytes;
             *limit > limit_bytes && bytes <= larger.request_bytes_max()
         };
         let mut limits = (1..=1_usize << 14).map(|step| step * (64 << 20));
@@ -146,7 +160,7 @@ impl Plan {
         })
     }
 
-    fn fixed_bytes(&self) -> usize {
+    pub(super) fn fixed_bytes(&self) -> usize {
         let storage = self.cache_bytes.saturating_add(self.buffer_bytes);
         storage.saturating_add(BASE_BYTES)
     }

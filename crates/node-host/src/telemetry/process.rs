@@ -50,6 +50,11 @@ pub fn memory_bytes() -> Option<u64> {
     resident_bytes(&fs::read_to_string("/proc/self/status").ok()?)
 }
 
+/// Resident memory without mapped files, which the kernel can evict.
+pub fn anonymous_bytes() -> Option<u64> {
+    status_bytes(&fs::read_to_string("/proc/self/status").ok()?, "RssAnon:")
+}
+
 /// User and system time of `/proc/self/stat`. The program's name, in brackets, may hold anything.
 fn cpu_seconds(stat: &str) -> Option<[f64; 2]> {
     let (_, fields) = stat.rsplit_once(')')?;
@@ -59,9 +64,11 @@ fn cpu_seconds(stat: &str) -> Option<[f64; 2]> {
 
 /// `VmRSS` of `/proc/self/status`.
 fn resident_bytes(status: &str) -> Option<u64> {
-    let line = status
-        .lines()
-        .find_map(|line| line.strip_prefix("VmRSS:"))?;
+    status_bytes(status, "VmRSS:")
+}
+
+fn status_bytes(status: &str, label: &str) -> Option<u64> {
+    let line = status.lines().find_map(|line| line.strip_prefix(label))?;
     let kib: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
     Some(kib * 1024)
 }

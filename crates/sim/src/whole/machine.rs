@@ -100,6 +100,7 @@ impl Machine {
             listen: Some(card),
             engine: Some(Arc::new(engine)),
             memory_limit_bytes: None,
+            memory_probe: None,
             wall_ms,
             work: Work::InLine { sync_after },
             logs: Outlet::default(),
