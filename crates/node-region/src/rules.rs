@@ -2,13 +2,13 @@
 
 pub(crate) mod status;
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use atoll_api::manifest::Role;
 use atoll_core::intent::{Refusal, Rejection};
-use atoll_core::{CollectionSpec, Level, MemberState};
-use atoll_store::Upkeep;
+use atoll_core::{CollectionSpec, Level, MemberState, ReplicaId};
+use atoll_store::{Catalog, Upkeep};
 
 use crate::node::LocalRegion;
 use atoll_node_host::chores;
@@ -17,11 +17,12 @@ use atoll_node_raft::write_error::WriteError;
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(250);
 
 pub(crate) async fn drive(inner: Arc<LocalRegion>) {
+    let mut idle = IdleCache::default();
     loop {
         let began = inner.host.clock.elapsed();
         // Building takes half of the time at most, and pauses for longer the busier the log is.
         let pause = match inner
-            .advance_rules()
+            .advance_rules(&mut idle)
             .await
             .inspect_err(|why| chores::failed(why))
         {
@@ -47,9 +48,36 @@ pub(crate) async fn declare(node: &LocalRegion) -> Result<(), WriteError> {
     Ok(())
 }
 
+/// The last inputs that needed neither a declaration nor indexing. Finding that out copies every index definition.
+#[derive(Default)]
+struct IdleCache {
+    /// Prevents reuse of the catalog's address without keeping its contents alive.
+    catalog: Weak<Catalog>,
+    region: Option<(ReplicaId, bool)>,
+}
+
+impl IdleCache {
+    /// Calls `is_idle`, unless it has already returned `true` for these inputs.
+    fn check(
+        &mut self,
+        catalog: &Arc<Catalog>,
+        me: ReplicaId,
+        is_read_only: bool,
+        is_idle: impl FnOnce() -> bool,
+    ) -> bool {
+        let (catalog, region) = (Arc::downgrade(catalog), Some((me, is_read_only)));
+        let is_cached = self.catalog.ptr_eq(&catalog) && self.region == region;
+        let idle = is_cached || is_idle();
+        if idle {
+            *self = IdleCache { catalog, region };
+        }
+        idle
+    }
+}
+
 impl LocalRegion {
     /// Answers whether there is more to do at once.
-    async fn advance_rules(&self) -> Result<bool, WriteError> {
+    async fn advance_rules(&self, idle: &mut IdleCache) -> Result<bool, WriteError> {
         let catalog = self.catalog();
         if catalog.level < Level::RULES
             || !self.raft.group.leads()
@@ -57,12 +85,25 @@ impl LocalRegion {
         {
             return Ok(false);
         }
-        declare(self).await?;
         let (work, bytes) = (
             self.host.surroundings.work,
             size_of_val(&catalog.indexes[..]),
         );
-        Ok(work.run_sized(bytes, || catalog.needs_indexing())
+        let (me, is_read_only) = (self.replica(), self.members.role() == Role::ReadOnly);
+        let mut needs_indexing = false;
+        let is_idle = idle.check(&catalog, me, is_read_only, || {
+            work.run_sized(bytes, || {
+                needs_indexing = catalog.needs_indexing();
+                !needs_indexing && catalog.declaration_due(me, is_read_only).is_none()
+            })
+        });
+        // The proposals below replace the catalog, and can wait for a long time.
+        drop(catalog);
+        if is_idle {
+            return Ok(false);
+        }
+        declare(self).await?;
+        Ok(needs_indexing
             && self.raft.full_disk().is_none()
             && self.raft.propose_upkeep(Upkeep::Index).await?)
     }
@@ -114,5 +155,26 @@ impl LocalRegion {
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_idle_catalog_is_checked_again_only_when_an_input_changes() {
+        let (mut idle, me) = (IdleCache::default(), ReplicaId(1));
+        let mut catalog = Arc::new(Catalog::default());
+        assert!(idle.check(&catalog, me, false, || true));
+        assert!(idle.check(&catalog, me, false, || false));
+        assert_eq!(Arc::strong_count(&catalog), 1);
+        assert!(!idle.check(&catalog, me, true, || false));
+        assert!(!idle.check(&catalog, ReplicaId(2), false, || false));
+        Arc::make_mut(&mut catalog).level = Level::NEWEST;
+        // Pending work is never cached, so a failed proposal is retried.
+        for _ in 0..2 {
+            assert!(!idle.check(&catalog, me, false, || false));
+        }
     }
 }
