@@ -1,10 +1,14 @@
 //! What a node tells the region's log when it comes to lead: once in the region's life that it is there, and the
 //! collections of its file.
 
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hasher};
 use std::sync::Arc;
 use std::time::Duration;
 
+use atoll_core::drops::Drops;
 use atoll_core::{CollectionName, CollectionSpec, Level};
+use atoll_store::records::collections;
 use atoll_store::{Catalog, Command};
 use futures_util::future;
 
@@ -15,14 +19,14 @@ const ASK_AGAIN_AFTER: Duration = Duration::from_millis(250);
 
 /// Tells the log what a leader has to tell it, each time this node comes to lead. `told` is what the node had found
 /// when it started, if it has led since then and told it all.
-pub(crate) async fn lead(node: Arc<LocalRegion>, told: Option<Arc<Catalog>>) {
+pub(crate) async fn lead(node: Arc<LocalRegion>, told: Option<CatalogDigest>) {
     let mut leadership = node.raft.group.leadership();
     let mut led = told.is_some();
     let mut found = match told {
         Some(found) => found,
         None => {
             node.raft.group.applied_what_it_found().await;
-            node.catalog()
+            node.catalog_digest()
         }
     };
     loop {
@@ -34,7 +38,7 @@ pub(crate) async fn lead(node: Arc<LocalRegion>, told: Option<Arc<Catalog>>) {
                 continue;
             };
             if awaited_restore {
-                found = node.catalog();
+                found = node.catalog_digest();
             }
             if let Err(why) = node.tell_the_log(joins, &found).await {
                 tracing::warn!(%why, "cannot commit the configured collections");
@@ -55,13 +59,54 @@ pub(crate) async fn lead(node: Arc<LocalRegion>, told: Option<Arc<Catalog>>) {
     }
 }
 
+/// Enough of a catalog to detect later declarations and drops. A node keeps this until it stops, and the catalog itself
+/// can take tens of MiB.
+#[derive(Clone, Default)]
+pub struct CatalogDigest {
+    hashes: BTreeMap<CollectionName, u64>,
+    drops: Arc<Drops>,
+}
+
+impl CatalogDigest {
+    fn of(catalog: &Catalog) -> CatalogDigest {
+        let specs = catalog.collections.values();
+        CatalogDigest {
+            hashes: specs
+                .map(|spec| (spec.name.clone(), hash_of(spec)))
+                .collect(),
+            drops: Arc::clone(&catalog.dropped.drops),
+        }
+    }
+
+    fn has_same_collections(&self, catalog: &Catalog) -> bool {
+        let hashes = catalog.collections.values().map(hash_of);
+        self.hashes.len() == catalog.collections.len() && hashes.eq(self.hashes.values().copied())
+    }
+}
+
+/// Covers the name too. Only comparable within one process.
+fn hash_of(spec: &CollectionSpec) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    hasher.write(&collections::encode(std::slice::from_ref(spec)));
+    hasher.finish()
+}
+
 impl LocalRegion {
+    /// The baseline for [`Self::tell_the_log`]. Empty if the configuration file has no `collections`, because nothing is compared then.
+    pub fn catalog_digest(&self) -> CatalogDigest {
+        if self.host.config.collections.is_some() {
+            CatalogDigest::of(&self.catalog())
+        } else {
+            CatalogDigest::default()
+        }
+    }
+
     /// Announces the replica id, once in its life, and the collections as configured. Those of the file count while
     /// the catalog is as this node had `found` it: whatever was declared since is newer.
     pub async fn tell_the_log(
         self: &Arc<Self>,
         joins: bool,
-        found: &Catalog,
+        found: &CatalogDigest,
     ) -> Result<(), String> {
         let founds = !joins
             && Box::pin(self.founds_at_the_newest_level())
@@ -100,7 +145,11 @@ impl LocalRegion {
     }
 
     /// `false` when this region joins, and no member has told it the store's types; or when a collection waits for older nodes.
-    async fn declare_as_configured(&self, joins: bool, found: &Catalog) -> Result<bool, String> {
+    async fn declare_as_configured(
+        &self,
+        joins: bool,
+        found: &CatalogDigest,
+    ) -> Result<bool, String> {
         let Some(declared) = self.host.config.declared_collections()? else {
             return Ok(true);
         };
@@ -123,7 +172,7 @@ impl LocalRegion {
         let for_now = |spec: &CollectionSpec| {
             Some(spec)
                 .filter(|spec| !waiting.contains(&spec.name))
-                .or(found.collections.get(&spec.name))
+                .or(catalog.collections.get(&spec.name))
                 .cloned()
         };
         let mut so_far: Vec<_> = specs.iter().filter_map(for_now).collect();
@@ -139,7 +188,7 @@ impl LocalRegion {
     }
 
     /// Asks again for as long as this node leads; the next leader begins anew.
-    async fn declare_when_told(self: Arc<Self>, joins: bool, found: Catalog) {
+    async fn declare_when_told(self: Arc<Self>, joins: bool, found: CatalogDigest) {
         while self.raft.group.leads() {
             match self.declare_as_configured(joins, &found).await {
                 Ok(true) => return,
@@ -159,14 +208,14 @@ impl LocalRegion {
 /// the dropped name, which stays as it is in the catalog.
 fn collections_to_declare(
     catalog: &Catalog,
-    found: &Catalog,
+    found: &CatalogDigest,
     mut configured: Vec<CollectionSpec>,
 ) -> Option<Vec<CollectionSpec>> {
-    if catalog.collections == found.collections || is_on_the_way(catalog, found, &configured) {
+    if found.has_same_collections(catalog) || is_on_the_way(catalog, found, &configured) {
         return Some(configured);
     }
     let was_dropped = |name: &CollectionName| {
-        let known = found.dropped.drops.0.get(name);
+        let known = found.drops.0.get(name);
         let known = known.map(|drops| drops.dots.clone()).unwrap_or_default();
         catalog.dropped.drops.is_removal_missed(name, &known)
     };
@@ -179,11 +228,11 @@ fn collections_to_declare(
 }
 
 /// Whether the catalog is what this node has made of the one that it `found`, while some of the `configured` had to wait.
-fn is_on_the_way(catalog: &Catalog, found: &Catalog, configured: &[CollectionSpec]) -> bool {
+fn is_on_the_way(catalog: &Catalog, found: &CatalogDigest, configured: &[CollectionSpec]) -> bool {
     let is_either = |spec: &CollectionSpec| {
         let has = catalog.collections.get(&spec.name);
         let may_wait = spec.level() > Level::FIRST;
-        has == Some(spec) || (may_wait && has == found.collections.get(&spec.name))
+        has == Some(spec) || (may_wait && has.map(hash_of) == found.hashes.get(&spec.name).copied())
     };
     configured.iter().all(is_either)
         && catalog
@@ -236,7 +285,11 @@ mod tests {
 
     fn decide(found: &Catalog, declared: &[CollectionSpec]) -> Option<Vec<CollectionSpec>> {
         let file = vec![plain("carts"), orders(), plain("pages")];
-        collections_to_declare(&after_drop_of_carts(declared), found, file)
+        collections_to_declare(
+            &after_drop_of_carts(declared),
+            &CatalogDigest::of(found),
+            file,
+        )
     }
 
     #[test]
@@ -252,6 +305,15 @@ mod tests {
             decide(&empty, &[carts.clone(), plain("pages")]),
             Some(vec![orders(), plain("pages"), carts])
         );
+    }
+
+    #[test]
+    fn a_changed_definition_replaces_the_file() {
+        let mut pages = plain("pages");
+        let at_start = after_drop_of_carts(&[plain("pages")]);
+        assert!(decide(&at_start, &[plain("pages")]).is_some());
+        pages.policy = Policy::KeepSiblings;
+        assert_eq!(decide(&at_start, &[pages]), None);
     }
 
     #[test]

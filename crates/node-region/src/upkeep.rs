@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use atoll_store::Catalog;
 use atoll_store::damage::SetAside;
 
 use crate::link::inbound::Inbound;
 use crate::node::LocalRegion;
+pub use crate::on_leading::CatalogDigest;
 use crate::on_leading::lead;
 use crate::{
     backup, clock_guard, clock_witnesses, comparing, deferred_deletes, dropping, ephemeral, escrow,
@@ -25,7 +25,7 @@ const DISK_LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
 pub struct Begun {
     pub waiting: proposer::Waiting,
     /// What the node had found, if it has told the log already.
-    pub told: Option<Arc<Catalog>>,
+    pub told: Option<CatalogDigest>,
     /// The region's nodes that are asked to admit this one.
     pub others: Vec<String>,
     pub set_aside: Vec<SetAside>,

@@ -343,7 +343,7 @@ impl Node {
         // A restore takes long, and the node says meanwhile how far it is.
         if group.leads_alone() && !inner.raft().awaits_restore() {
             let joins = Box::pin(met_at.turn_away_until(inner.members().joins())).await;
-            let found = told.insert(node.catalog());
+            let found = told.insert(inner.catalog_digest());
             let telling = Box::pin(met_at.turn_away_until(inner.tell_the_log(joins, found))).await;
             telling.map_err(StartError::Raft)?;
             // A new store of one node has its level before its first write.
