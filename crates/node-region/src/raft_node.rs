@@ -14,7 +14,7 @@ use atoll_api::http::RetentionStatus;
 use atoll_api::manifest::WhenEmpty;
 use atoll_api::node_config::OwnArchive;
 use atoll_client::NodeClient;
-use atoll_core::{Level, ReplicaId, VersionVector};
+use atoll_core::{Level, MemberState, ReplicaId, VersionVector};
 use atoll_node_host::config::NodeConfig;
 use atoll_node_host::host::Host;
 use atoll_node_raft::group::{Part, Standing};
@@ -256,6 +256,12 @@ impl RaftNode {
         is_begun
     }
 
+    /// Whether the region has finished its join, rejoin or restore. Never cached, because a region can rejoin.
+    pub(crate) fn has_joined(&self) -> bool {
+        is_admitted(self.replica(), &self.vector(), &self.catalog())
+            && !self.published.is_recovering()
+    }
+
     /// Whether the region may have to begin with an archive, and has not begun yet.
     pub fn awaits_restore(&self) -> bool {
         let (config, is_settled) = (&self.host.config, &self.needs_no_restore);
@@ -304,6 +310,19 @@ impl RaftNode {
     }
 }
 
+/// Whether both the vector and the catalog show `replica` as a member that is past its join.
+///
+/// A commit publishes its catalog before its replica ID and vector, so the arguments can be from different commits.
+/// A replica that either of them lacks is about to join, or about to finish a restore.
+fn is_admitted(replica: ReplicaId, vector: &VersionVector, catalog: &Catalog) -> bool {
+    match catalog.regions.state(replica) {
+        None | Some(MemberState::Joining) => false,
+        Some(MemberState::Active | MemberState::Draining | MemberState::Retired) => {
+            vector.get(replica) > 0
+        }
+    }
+}
+
 /// The store's own archive, unless an empty region ignores it.
 pub(crate) fn looked_at(config: &NodeConfig) -> Option<&OwnArchive> {
     (config.archive.as_ref()).filter(|own| own.when_empty != WhenEmpty::BeginAnew)
@@ -313,6 +332,26 @@ pub(crate) fn looked_at(config: &NodeConfig) -> Option<&OwnArchive> {
 mod tests {
     use super::*;
     use crate::fixture::{Fixture, ME, PEER};
+
+    #[tokio::test]
+    async fn a_partly_published_commit_does_not_count_as_a_finished_join() {
+        let eu = Fixture::new().await;
+        assert!(eu.raft.has_joined());
+        // The end of a restore: the catalog has the announcement before the vector does.
+        assert!(!is_admitted(ME, &VersionVector::new(), &eu.raft.catalog()));
+
+        let old_vector = eu.raft.vector();
+        let rejoin = Upkeep::Anew {
+            now: eu.host.clock.timestamp(),
+            former: ME,
+            replica: ReplicaId(3),
+            shared: None,
+        };
+        eu.commit(Command::Upkeep(rejoin)).await;
+        // The start of a state copy: the catalog is replaced before the replica ID is.
+        assert!(!is_admitted(ME, &old_vector, &eu.raft.catalog()));
+        assert!(!eu.raft.has_joined());
+    }
 
     #[tokio::test]
     async fn waiting_for_a_vector_reports_only_the_missing_entries() {

@@ -337,7 +337,7 @@ pub fn readiness(inner: &LocalRegion) -> Readiness {
             Progress::Electing
         } else if !inner.raft.group.is_whole() || inner.raft.group.has_caught_up() != Some(true) {
             Progress::Starting
-        } else if join.is_some() {
+        } else if join.is_some() || !inner.raft.has_joined() {
             Progress::Joining
         } else {
             Progress::Serving

@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use atoll_api::http::{Problem, Reason};
+use atoll_api::http::{Problem, Progress, Reason};
 use atoll_core::MemberState;
 use atoll_node::{Node, NodeConfig, Running};
 use atoll_testkit::Port;
@@ -54,6 +54,22 @@ async fn start_region(data: &Path, ports: &[Port; 2], own: usize) -> Running {
 async fn a_store_does_not_start_above_the_level_of_an_older_region_that_is_also_starting() {
     let eu = Box::pin(alone(&starting_peer().await)).await;
     assert_eq!(eu.node().catalog().level, atoll_core::Level::FIRST);
+    eu.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_recovering_region_is_not_ready_even_without_join_progress() {
+    let eu = Box::pin(alone("")).await;
+    until("eu is ready", async || eu.node().readiness().ready).await;
+    // Repeated, because a startup task clears the flag once.
+    until("eu is not ready", async || {
+        eu.node().raft().published.set_salvaging(true);
+        let readiness = eu.node().readiness();
+        !readiness.ready && readiness.progress == Progress::Joining && readiness.join.is_none()
+    })
+    .await;
+    eu.node().raft().published.set_salvaging(false);
+    until("eu is ready again", async || eu.node().readiness().ready).await;
     eu.stop().await;
 }
 
