@@ -148,6 +148,10 @@ def conflicts(conflict_id: str) -> Workloads:
     yield "settleConflicts", web("POST", "/v1/conflicts/settle", {"collection": "register", "take": "eu"}, also=[409, 412])
 
 
+def in_sequence(first: Request, second: Request) -> Request:
+    return lambda node: first(node) and second(node)
+
+
 def first_few(write: Request, other: Request) -> Request:
     """For a short command that rewrites a large key. Apply runs those one at a time, so further copies would add time, but no memory."""
     count = itertools.count()
@@ -163,8 +167,10 @@ def commands(shrink: int) -> Workloads:
     bitmaps = itertools.count()
     yield "redis:bits in a key for each client", lambda node: redis(["SETBIT", f"bits{next(bitmaps)}", 8 * len(value) - 1, 1])(node)
     yield "redis:common_part", redis(["MSET", "a", "a" * (2000 // shrink), "b", "ab" * (1000 // shrink)], ["LCS", "a", "b", "IDX"])
-    yield "redis:hashes", redis(["HSET", "hash", *members], ["HGETALL", "hash"])
-    yield "redis:sets", redis(["SADD", "set", *members], ["SMEMBERS", "set"])
+    for family, write, read, key in [("hashes", "HSET", "HGETALL", "hash"), ("sets", "SADD", "SMEMBERS", "set")]:
+        # In a pipeline, the reads that follow rejected writes would fill the queue ahead of those that count.
+        yield f"redis:{family}", in_sequence(redis([write, key, *members]), redis([read, key]))
+        yield f"redis:{family} {read}", redis([read, key])
     yield "redis:sorted_sets", redis(["ZADD", "scores", *members])
     yield "redis:ranges", redis(["ZRANGE", "scores", 0, -1, "WITHSCORES"])
     yield "redis:combining", first_few(redis(["ZUNIONSTORE", "union", 1, "scores"]), redis(["SUNION", "set", "set"]))

@@ -11,7 +11,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use atoll_core::VersionVector;
-use atoll_node_host::memory::{MemoryError, Plan, Pool, Reservation};
+use atoll_node_host::memory::{MemoryError, Plan, Pool, ReadTurn, Reservation};
 use atoll_store::engine::{Direction, EngineError, Family, Read, Visit};
 use atoll_store::query::{self, Slots};
 use atoll_store::{StoreError, footprint};
@@ -99,6 +99,7 @@ impl Data {
     ) -> Result<T, DataError> {
         let capacity = self.memory().capacity(Pool::Reads);
         let (mut steps, mut bytes) = ((read, show), 0);
+        let mut turn: Option<ReadTurn> = None;
         loop {
             let meter = self.meter(
                 self.memory().admit(Pool::Reads, bytes).await?,
@@ -115,16 +116,31 @@ impl Data {
                 // The result stays reserved until its task has resumed.
                 Ok(Ok((show(data, found, vector)?, meter)))
             });
-            match attempt.await? {
+            let ((error, wanted), unused) = match attempt.await? {
                 Ok((shown, _meter)) => return Ok(shown),
-                Err(((MemoryError::Busy, wanted), unused)) if bytes < capacity => {
-                    (steps, bytes) = (unused, capacity.min(2 * wanted));
-                }
-                Err(((error, _), _)) => {
-                    return Err(self.memory().reject(Pool::Reads, error).into());
-                }
+                Err(shortage) => shortage,
+            };
+            let next: usize = capacity.min(2 * wanted);
+            let may_retry: bool = error == MemoryError::Busy
+                && (Box::pin(self.take_turn(&mut turn, next.max(wanted))).await
+                    || bytes < capacity);
+            if !may_retry {
+                return Err(self.memory().reject(Pool::Reads, error).into());
             }
+            (steps, bytes) = (unused, next);
         }
+    }
+
+    /// Whether a read has now got a turn among large writes. Each read gets at most one.
+    async fn take_turn(&self, turn: &mut Option<ReadTurn>, bytes: usize) -> bool {
+        if turn.is_some() {
+            return false;
+        }
+        *turn = self
+            .memory()
+            .read_turn(bytes, &self.node().host().tasks)
+            .await;
+        turn.is_some()
     }
 
     /// Like [`Data::long_read`], for a read that cannot be repeated. It borrows memory instead of queuing.

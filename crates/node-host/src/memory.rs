@@ -15,6 +15,7 @@ mod allowance;
 mod backlog;
 mod excess;
 mod plan;
+mod read_turn;
 mod reclaiming;
 #[cfg(test)]
 mod tests;
@@ -33,6 +34,7 @@ pub use self::backlog::Backlog;
 use self::excess::Excess;
 pub use self::excess::Probe;
 pub use self::plan::{Plan, Pool, STANDARD_BYTES};
+pub use self::read_turn::ReadTurn;
 pub use self::reclaiming::Reclaimable;
 
 /// How long a client's request waits for memory before it gets a retryable error.
@@ -56,6 +58,8 @@ struct Shared {
     pools: [PoolState; Pool::ALL.len()],
     overflow: Lane,
     excess: Excess,
+    /// See [`ReadTurn`].
+    read_turn: Arc<Semaphore>,
     /// The reservations of [`Pool::Apply`] that no longer wait for other work to end.
     granted_bytes: AtomicUsize,
     /// See [`Committed`].
@@ -141,6 +145,7 @@ impl MemoryBudget {
             pools,
             overflow,
             excess: Excess::default(),
+            read_turn: Arc::new(Semaphore::new(1)),
             granted_bytes: AtomicUsize::new(0),
             committed_bytes: AtomicUsize::new(0),
             awaiting_votes: AtomicUsize::new(0),

@@ -152,6 +152,23 @@ async fn a_slow_yjs_client_is_charged_and_gives_way() {
     running.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_large_read_runs_between_two_large_writes() {
+    let running: Running = Box::pin(start(ALONE)).await;
+    let budget: MemoryBudget = running.node().host().memory.clone();
+    redis(&running, "SETBIT large 40000000 1\r\n").await;
+    let first: Reservation = budget.admit_to_apply(140 * MIB, 0).await.unwrap();
+    let second = async {
+        until("the read waits", || budget.has_read_turn()).await;
+        drop(first);
+        budget.admit_to_apply(140 * MIB, 0).await
+    };
+    let (_read, second) = tokio::join!(redis(&running, "BITCOUNT large\r\n"), second);
+    assert!(second.is_ok());
+    assert_eq!(budget.rejections(Pool::Reads), 0);
+    running.stop().await;
+}
+
 /// Two regions. The link from `source` to `target` is open.
 struct Pair {
     source: Running,
