@@ -7,6 +7,7 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
+use atoll_node::surroundings::Work;
 use atoll_node::telemetry::process::{anonymous_bytes, memory_bytes};
 use tikv_jemalloc_ctl::{Access, AsName};
 
@@ -41,7 +42,7 @@ pub(crate) fn purge_near_limit(limit_bytes: u64) -> std::io::Result<()> {
 pub(crate) fn held_bytes(expected_bytes: usize) -> Option<usize> {
     let mut bytes: u64 = anonymous_bytes()?;
     if bytes > expected_bytes as u64 {
-        purge().ok()?;
+        Work::Threads.run_here(purge).ok()?;
         bytes = anonymous_bytes()?;
     }
     usize::try_from(bytes).ok()

@@ -263,7 +263,7 @@ pub(crate) async fn count_open_conflicts(inner: Arc<LocalRegion>) {
     loop {
         let (arrival, catalog, began) = (
             inner.raft.published.arrival(),
-            inner.catalog(),
+            Arc::downgrade(&inner.catalog()),
             inner.host.clock.elapsed(),
         );
         let counting = Arc::clone(&inner);
@@ -282,7 +282,9 @@ pub(crate) async fn count_open_conflicts(inner: Arc<LocalRegion>) {
             Err(error) => tracing::warn!(%error, "open conflicts were not counted"),
         }
         chores::rest(COUNTED_EVERY.max(9 * inner.host.clock.elapsed().saturating_sub(began))).await;
-        while arrival == inner.raft.published.arrival() && Arc::ptr_eq(&catalog, &inner.catalog()) {
+        while arrival == inner.raft.published.arrival()
+            && catalog.ptr_eq(&Arc::downgrade(&inner.catalog()))
+        {
             tokio::time::sleep(COUNTED_EVERY / 4).await;
         }
     }

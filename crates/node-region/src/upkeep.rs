@@ -64,10 +64,7 @@ impl LocalRegion {
         if let Some(probe) = self.host.surroundings.memory_probe {
             let memory = self.host.memory.clone();
             memory.set_probe(probe);
-            self.chore(
-                "measure-memory",
-                memory.watch_excess(self.host.surroundings.work),
-            );
+            self.chore("measure-memory", memory.watch_excess());
         }
         self.time.refresh();
         self.chore(

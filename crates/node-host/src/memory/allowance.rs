@@ -77,9 +77,11 @@ impl MemoryBudget {
         let mut reservation = self.reserve(Pool::Apply, wanted).await;
         loop {
             self.measure(reservation.bytes);
-            self.check(Pool::Apply, bytes)?;
             let spare = self.spare_bytes(request_bytes);
-            if spare >= self.awaited_bytes(bytes) && self.backlogs_fit() {
+            if bytes <= self.available_bytes()
+                && spare >= self.awaited_bytes(bytes)
+                && self.backlogs_fit()
+            {
                 reservation.record(spare.clamp(bytes, wanted));
                 self.0.granted_bytes.fetch_add(reservation.bytes, Relaxed);
                 reservation.is_granted = true;
@@ -192,7 +194,8 @@ impl MemoryBudget {
 
     /// How much of a reservation must be spare. Small requests never drain, and have the last eighth of the limit.
     fn awaited_bytes(&self, bytes: usize) -> usize {
-        bytes.min(self.measured_plan().request_bytes_max() / 8 * 7)
+        let small_bytes: usize = self.plan().request_bytes_max() / 8;
+        bytes.min(self.available_bytes().saturating_sub(small_bytes))
     }
 
     /// What other work leaves to a write. Waiting for its own reservations would never end.

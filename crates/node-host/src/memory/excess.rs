@@ -1,6 +1,6 @@
 //! Measures the memory that the process holds beyond its plan and all reservations, such as a large catalog or fragmentation.
 //!
-//! - A reservation may be unused, so a sample only bounds the excess. The estimate moves as little as those bounds require.
+//! - A reservation may be unused, so a sample only bounds the excess. A lasting excess changes only as far as those bounds require.
 //! - A new excess counts like other work, and causes waits or retryable errors. Only a lasting excess makes a request too large.
 //! - The excess holds no permit, and all waits for it have a deadline or end with a write, so it cannot cause a deadlock.
 
@@ -12,15 +12,17 @@ use std::time::Duration;
 
 use super::{MemoryBudget, Plan};
 use crate::chores;
-use crate::surroundings::Work;
 
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 /// Outlasts a compaction, or a write that needs no reservation.
 const LASTING_SAMPLES: usize = 60;
+/// Covers the upload and parsing of a request, whose unused reservation then hides a new excess.
+const RECENT_SAMPLES: usize = 3;
 /// Keeps the size of the largest request steady.
 const STEP_BYTES: usize = 4 << 20;
 
 /// Measures the anonymous resident bytes of the process. If they exceed the argument, it first returns freed pages to the system.
+/// It must not block an async worker.
 pub type Probe = fn(usize) -> Option<usize>;
 
 #[derive(Debug, Default)]
@@ -29,7 +31,7 @@ pub(super) struct Excess {
     current_bytes: AtomicUsize,
     /// At most `current_bytes`.
     lasting_bytes: AtomicUsize,
-    /// The last periodic values of `current_bytes`. Its lock also orders measurements.
+    /// The last periodic lower bounds, newest first.
     history: Mutex<VecDeque<usize>>,
 }
 
@@ -46,9 +48,9 @@ impl MemoryBudget {
     }
 
     /// Keeps the measurement current. Never returns.
-    pub async fn watch_excess(self, work: Work) {
+    pub async fn watch_excess(self) {
         loop {
-            work.run_here(|| self.sample());
+            self.sample();
             chores::rest(SAMPLE_INTERVAL).await;
         }
     }
@@ -72,19 +74,18 @@ impl MemoryBudget {
     }
 
     fn sample(&self) {
-        self.measure(0);
+        let least: usize = self.measure(0);
         let mut history = self.0.excess.history();
         history.truncate(LASTING_SAMPLES - 1);
-        history.push_front(self.0.excess.current_bytes.load(Relaxed));
+        history.push_front(least);
     }
 
-    /// Updates the excess. The caller has reserved `unused_bytes`, but has not allocated them.
-    pub(super) fn measure(&self, unused_bytes: usize) {
+    /// Updates the excess, and returns its lower bound. The caller has reserved `unused_bytes`, but has not allocated them.
+    pub(super) fn measure(&self, unused_bytes: usize) -> usize {
         let excess: &Excess = &self.0.excess;
         let Some(probe) = excess.probe.get() else {
-            return;
+            return 0;
         };
-        let history = excess.history();
         let reserved = || -> usize {
             let committed: usize = self.0.committed_bytes.load(Relaxed);
             self.used_bytes()
@@ -92,21 +93,21 @@ impl MemoryBudget {
                 .max(committed)
         };
         let (fixed, before): (usize, usize) = (self.0.plan.fixed_bytes(), reserved());
-        let Some(resident) = probe(fixed + before) else {
-            return;
+        let Some(resident) = probe(fixed + before + STEP_BYTES - 1) else {
+            return 0;
         };
         let beyond = |bytes: usize| resident.saturating_sub(bytes) / STEP_BYTES * STEP_BYTES;
-        let least: usize = beyond(fixed + before.max(reserved()));
-        let current: usize = excess
-            .current_bytes
-            .load(Relaxed)
-            .clamp(least, beyond(fixed));
-        let mut lasting: usize = excess.lasting_bytes.load(Relaxed).min(current);
+        let (least, most): (usize, usize) = (beyond(fixed + before.max(reserved())), beyond(fixed));
+        let history = excess.history();
+        let mut lasting: usize = excess.lasting_bytes.load(Relaxed).min(most);
         if history.len() == LASTING_SAMPLES {
             lasting = lasting.max(history.iter().copied().fold(least, usize::min));
         }
+        let recent = history.iter().copied().take(RECENT_SAMPLES);
+        let current: usize = recent.fold(least.max(lasting), usize::max).min(most);
         excess.current_bytes.store(current, Relaxed);
         excess.lasting_bytes.store(lasting, Relaxed);
+        least
     }
 }
 
@@ -142,10 +143,10 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_new_excess_rejects_large_requests_only_until_it_is_freed() {
         let budget = settled(512, 128);
-        RESIDENT_MIB.set(184);
+        RESIDENT_MIB.set(136);
         let write = budget.admit_to_apply(336 * MIB, 10).await;
         assert_eq!(write.unwrap_err(), MemoryError::Busy);
-        let read = budget.admit_now(Pool::Reads, 300 * MIB);
+        let read = budget.admit_now(Pool::Reads, 330 * MIB);
         assert_eq!(read.unwrap_err(), MemoryError::Busy);
         RESIDENT_MIB.set(128);
         assert!(budget.admit_to_apply(336 * MIB, 10).await.is_ok());
@@ -163,6 +164,28 @@ mod tests {
         let fixed: usize = Plan::new(None, Some(needed_bytes)).fixed_bytes();
         let larger = settled(needed_bytes / MIB, fixed.div_ceil(MIB) + 56);
         assert!(larger.admit_to_apply(336 * MIB, 10).await.is_ok());
+    }
+
+    #[test]
+    fn spikes_under_load_leave_no_excess() {
+        let budget = settled(512, 128);
+        let _read = budget.charge(Pool::Reads, 100 * MIB);
+        for _ in 0..2 {
+            RESIDENT_MIB.set(300);
+            budget.sample();
+            assert!(budget.available_bytes() < 300 * MIB);
+            settle(&budget, 228);
+            assert_eq!(budget.available_bytes(), 336 * MIB);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_entry_does_not_wait_for_a_new_excess_to_end() {
+        let budget = settled(256, 96);
+        RESIDENT_MIB.set(128);
+        budget.sample();
+        let reserving = budget.reserve_replicated(144 * MIB);
+        assert!(reserving.now_or_never().is_some());
     }
 
     #[test]
