@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 
-from nodes import Node
+from nodes import COLLECTIONS, Node
 from protocols import TIMEOUT_SECONDS, Request, redis, web
 from workloads import MIB, Prepared, Routes, Workloads
 
@@ -34,6 +34,18 @@ def largest_write(routes: Routes, shrink: int, nodes: list[Node]) -> Workloads:
     upload = b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$2000000\r\n" + bytes(1_900_000)
     origins = nodes[:3]
     value = redis(["SET", "incompressible", random.Random(1).randbytes(7_800_000 // shrink)])
+    small_catalog = web(*routes["putCollections"], {"collections": COLLECTIONS})
+
+    def survive(node: Node) -> bool:
+        """The catalog of `control` and its overview can leave too little memory for the write, so a rejection is a correct result."""
+        web(*routes["overview"])(node)
+        with ThreadPoolExecutor(len(origins)) as threads:
+            write = threads.submit(redis(["SADD", "set:largest", "b"], also=b"the request needs a node"), node)
+            while reserved_bytes(node) < RESERVED_BYTES and not wait([write], 0.02).done:
+                pass
+            entries = [threads.submit(largest_entry(f"{origin.region}-first"), origin) for origin in origins[1:]]
+        write.result()
+        return all(entry.result() for entry in entries)
 
     def replicate(node: Node) -> bool:
         with ThreadPoolExecutor(len(origins)) as threads:
@@ -61,7 +73,8 @@ def largest_write(routes: Routes, shrink: int, nodes: list[Node]) -> Workloads:
                 client.result()
         return write.result() and drop(node)
 
-    yield "redis:sets with the largest allowance, beside the largest entries", Prepared(itertools.chain(setup, [value]), replicate)
+    yield "redis:sets with the largest allowance, beside the overview", Prepared(itertools.chain(setup, [value]), survive)
+    yield "redis:sets with the largest allowance, beside the largest entries", Prepared(iter([small_catalog]), replicate)
     yield "redis:sets with the largest allowance, beside stalled clients", send
     yield "redis:keys COPY with the largest entries, in conflict", conflict
 

@@ -64,5 +64,3 @@ def everything(routes: Routes, shrink: int, nodes: list[Node]) -> Workloads:
         yield call(operation, also=[400, 404])
     yield call("removeIssuer", also=[404])
     yield call("removeUser", also=[404])
-    # The large catalog can reduce the largest allowance, which later workloads need.
-    yield "putCollections that removes the large catalog", call("putCollections", {"collections": COLLECTIONS})[1]
