@@ -43,19 +43,20 @@ impl Attempts {
         };
         let most: usize = budget.measured_plan().request_bytes_max();
         let largest: usize = first + without_margin(most);
+        let available: usize = budget.available_bytes();
         if self.retries == 0 {
             let Some(expected) = expected_above(first, request) else {
                 return Ok(None);
             };
             // An estimate never makes a write too large.
-            self.needed_bytes = expected.min(largest);
+            self.needed_bytes = expected.min(first + without_margin(available));
         }
         if self.retries > RETRIES_MAX {
             return Err(budget.reject(Pool::Apply, MemoryError::Busy));
         }
         // Without a least step, a write that competes for memory would use up its retries.
-        let mut bytes =
-            with_margin(self.needed_bytes.saturating_sub(first)).max(self.reserved_bytes / 8 * 9);
+        let step: usize = available.min(self.reserved_bytes / 8 * 9);
+        let mut bytes = with_margin(self.needed_bytes.saturating_sub(first)).max(step);
         // Only the write's own need can make it too large.
         if Allowance::covering(largest)
             .check(self.needed_bytes)

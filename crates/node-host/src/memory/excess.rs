@@ -10,7 +10,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
-use super::{MemoryBudget, Plan};
+use super::{MemoryBudget, Plan, Pool};
 use crate::chores;
 
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
@@ -61,7 +61,7 @@ impl MemoryBudget {
     }
 
     /// What large requests may use at this moment.
-    pub(super) fn available_bytes(&self) -> usize {
+    pub fn available_bytes(&self) -> usize {
         self.plan_with(&self.0.excess.current_bytes)
             .request_bytes_max()
     }
@@ -74,6 +74,10 @@ impl MemoryBudget {
     }
 
     fn sample(&self) {
+        // An allowance is mostly unused, so each retry of a rejected write would hide the excess.
+        if self.reserved_bytes(Pool::Apply) > 0 {
+            return;
+        }
         let least: usize = self.measure(0);
         let mut history = self.0.excess.history();
         history.truncate(LASTING_SAMPLES - 1);
@@ -118,7 +122,7 @@ mod tests {
     use futures_util::FutureExt as _;
 
     use super::*;
-    use crate::memory::{MemoryError, Pool};
+    use crate::memory::MemoryError;
 
     const MIB: usize = 1 << 20;
 
@@ -164,6 +168,18 @@ mod tests {
         let fixed: usize = Plan::new(None, Some(needed_bytes)).fixed_bytes();
         let larger = settled(needed_bytes / MIB, fixed.div_ceil(MIB) + 56);
         assert!(larger.admit_to_apply(336 * MIB, 10).await.is_ok());
+    }
+
+    #[test]
+    fn retries_of_a_write_do_not_keep_an_excess_from_lasting() {
+        let budget = settled(512, 128);
+        RESIDENT_MIB.set(184);
+        for _ in 0..=LASTING_SAMPLES {
+            budget.sample();
+            let _retry = budget.charge(Pool::Apply, 336 * MIB);
+            budget.sample();
+        }
+        assert_eq!(budget.measured_plan().request_bytes_max(), 264 * MIB);
     }
 
     #[test]

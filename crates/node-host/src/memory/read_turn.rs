@@ -27,7 +27,11 @@ impl MemoryBudget {
     pub async fn read_turn(&self, bytes: usize, tasks: &Tasks) -> Option<ReadTurn> {
         let lane = &self.state(Pool::Apply).large;
         let is_free: bool = lane.free.available_permits() == lane.units as usize;
-        if is_free || bytes <= SMALL_BYTES || !self.is_exhausted(bytes) {
+        let others: usize = self
+            .used_bytes()
+            .saturating_sub(self.reserved_bytes(Pool::Apply));
+        let helps: bool = self.is_exhausted(bytes) && others + bytes <= self.available_bytes();
+        if is_free || bytes <= SMALL_BYTES || !helps {
             return None;
         }
         let place = Arc::clone(&self.0.read_turn).try_acquire_owned().ok()?;
@@ -65,6 +69,7 @@ mod tests {
         for is_stuck in [false, true] {
             let first = budget.admit_to_apply(100 * MIB, 0).await.unwrap();
             assert!(matches!(queue(100).now_or_never(), Some(None)));
+            assert!(matches!(queue(337).now_or_never(), Some(None)));
             let mut read = queue(200);
             assert!(read.as_mut().now_or_never().is_none());
             assert!(matches!(queue(200).now_or_never(), Some(None)));

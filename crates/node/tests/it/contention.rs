@@ -160,6 +160,8 @@ async fn a_large_read_runs_between_two_large_writes() {
     let first: Reservation = budget.admit_to_apply(140 * MIB, 0).await.unwrap();
     let second = async {
         until("the read waits", || budget.has_read_turn()).await;
+        // The read joins the queue just after it claims the turn.
+        redis(&running, "SET small 1\r\n").await;
         drop(first);
         budget.admit_to_apply(140 * MIB, 0).await
     };
