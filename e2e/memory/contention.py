@@ -5,9 +5,10 @@ import http.client
 import itertools
 import random
 import re
+import resource
 import socket
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 
 from nodes import COLLECTIONS, Node
@@ -20,6 +21,7 @@ NEEDED_BYTES, RESERVED_BYTES = 308 * MIB, 330 * MIB
 PADDING = "\x01" * 660
 ELEMENT_BYTES = 6 * len(PADDING) + 40
 CHANNELS = 8
+IDLE_CONNECTIONS = 2500
 
 
 def largest_write(routes: Routes, shrink: int, nodes: list[Node]) -> Workloads:
@@ -34,18 +36,29 @@ def largest_write(routes: Routes, shrink: int, nodes: list[Node]) -> Workloads:
     upload = b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$2000000\r\n" + bytes(1_900_000)
     origins = nodes[:3]
     value = redis(["SET", "incompressible", random.Random(1).randbytes(7_800_000 // shrink)])
+    optional_write = redis(["SADD", "set:largest", "b"], also=b"the request needs a node")
     small_catalog = web(*routes["putCollections"], {"collections": COLLECTIONS})
 
     def survive(node: Node) -> bool:
         """The catalog of `control` and its overview can leave too little memory for the write, so a rejection is a correct result."""
         web(*routes["overview"])(node)
         with ThreadPoolExecutor(len(origins)) as threads:
-            write = threads.submit(redis(["SADD", "set:largest", "b"], also=b"the request needs a node"), node)
+            write = threads.submit(optional_write, node)
             while reserved_bytes(node) < RESERVED_BYTES and not wait([write], 0.02).done:
                 pass
             entries = [threads.submit(largest_entry(f"{origin.region}-first"), origin) for origin in origins[1:]]
         write.result()
         return all(entry.result() for entry in entries)
+
+    def exceed_plan(node: Node) -> bool:
+        """The leader must reject the write. Its followers cannot, and must close connections."""
+        with unreserved_memory([node], shrink):
+            assert not optional_write(node) or shrink > 1, "the node admitted a write that does not fit"
+        followers = [other for other in nodes if other.region == node.region and other is not node]
+        with unreserved_memory(followers, shrink):
+            is_served = any(optional_write(node) for _ in range(3))
+            # A follower reads its own write only after it has applied all earlier ones.
+            return is_served and all(any(redis(["SET", "applied", 1], ["GET", "applied"])(one) for _ in range(20)) for one in followers)
 
     def replicate(node: Node) -> bool:
         with ThreadPoolExecutor(len(origins)) as threads:
@@ -75,8 +88,21 @@ def largest_write(routes: Routes, shrink: int, nodes: list[Node]) -> Workloads:
 
     yield "redis:sets with the largest allowance, beside the overview", Prepared(itertools.chain(setup, [value]), survive)
     yield "redis:sets with the largest allowance, beside the largest entries", Prepared(iter([small_catalog]), replicate)
+    yield "redis:sets with the largest allowance, beside unreserved memory", exceed_plan
     yield "redis:sets with the largest allowance, beside stalled clients", send
     yield "redis:keys COPY with the largest entries, in conflict", conflict
+
+
+@contextlib.contextmanager
+def unreserved_memory(nodes: list[Node], shrink: int) -> Iterator[None]:
+    """Unfinished commands below 64 KiB reserve nothing, so only a node's measurements show them."""
+    _, files_max = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+    with contextlib.ExitStack() as idle:
+        for node in nodes * (IDLE_CONNECTIONS // shrink):
+            connection = idle.enter_context(socket.create_connection(("127.0.0.1", node.redis_port), TIMEOUT_SECONDS))
+            connection.sendall(b"*2\r\n$4\r\nECHO\r\n$60000\r\n" + bytes(59_000))
+        yield
 
 
 def begin_write(threads: ThreadPoolExecutor, node: Node, shrink: int) -> Future[bool]:

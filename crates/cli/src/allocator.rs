@@ -11,9 +11,9 @@ use atoll_node::surroundings::Work;
 use atoll_node::telemetry::process::{anonymous_bytes, memory_bytes};
 use tikv_jemalloc_ctl::{Access, AsName};
 
-const CHECK_INTERVAL: Duration = Duration::from_millis(25);
+pub(crate) const CHECK_INTERVAL: Duration = Duration::from_millis(25);
 /// Below a third of the limit, where a node spends most of its time.
-const RELAXED_INTERVAL: Duration = Duration::from_millis(100);
+pub(crate) const RELAXED_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Watches the resident memory until the process ends. A thread does so, because a large request can occupy every worker.
 pub(crate) fn purge_near_limit(limit_bytes: u64) -> std::io::Result<()> {

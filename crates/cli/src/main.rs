@@ -17,6 +17,7 @@ mod bench;
 mod certificates;
 mod cluster;
 mod commands;
+mod connection_guard;
 mod delivery;
 mod demo;
 mod dev;

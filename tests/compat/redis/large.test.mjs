@@ -1,5 +1,8 @@
 // Commands that exceed a node's memory, or the space in a slot's path.
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { connect as connectHttp2 } from "node:http2";
+import { connect } from "node:net";
 import { test } from "node:test";
 
 import { until } from "../../support/store.mjs";
@@ -80,4 +83,35 @@ test("a short write gets the memory that its stored data needs, or an error that
   assert.deepEqual(await combine(8), [1, 1_000_000]);
   assert.match(await combine(60), /needs a node with at least 512 MiB of memory/);
   assert.equal(await redis("get runs"), "1");
+});
+
+test("unfinished small requests lose their connections before they exhaust the memory", { skip: process.platform !== "linux" }, async (t) => {
+  process.env.ATOLL_MEMORY_LIMIT = "160Mi";
+  const store = await nodes().finally(() => delete process.env.ATOLL_MEMORY_LIMIT);
+  t.after(() => store.stop());
+  const part = Buffer.alloc(59_000, "1");
+  const warnings = () => store.printed("eu").split("closing connections near the memory limit").length - 1;
+  const overRedis = () => {
+    const socket = connect(store.ports.eu, "127.0.0.1").resume();
+    socket.write(`*2\r\n$4\r\nECHO\r\n$60000\r\n${part}`);
+    return socket;
+  };
+  const overHttp2 = () => {
+    const session = connectHttp2(store.servers.eu, { maxSessionMemory: 100 });
+    for (let n = 0; n < 100; n++) session.request({ ":method": "PUT", ":path": "/v1/collections/cache/keys/k" }).on("error", () => {}).write(part);
+    return session;
+  };
+  for (const { open, count } of [{ open: overRedis, count: 3000 }, { open: overHttp2, count: 30 }]) {
+    const [before, clients] = [warnings(), /** @type {any[]} */ ([])];
+    try {
+      while (clients.length < count && warnings() === before) {
+        clients.push(open().on("error", () => {}));
+        await once(clients.at(-1), "connect").catch(() => {});
+      }
+      await until("the node closes connections", () => warnings() > before && clients[0].destroyed);
+    } finally {
+      for (const client of clients) client.destroy();
+    }
+    await until("the node serves new clients", () => store.client().then((redis) => redis("set a 1")).then((reply) => /OK/.test(reply), () => false));
+  }
 });

@@ -10,6 +10,7 @@ use clap::Args;
 
 use super::leaving::Leaving;
 use crate::allocator;
+use crate::connection_guard;
 use crate::dev::signals::Signals;
 use crate::failure::Failure;
 use crate::input;
@@ -62,6 +63,9 @@ impl NodeCommand {
                 return Ok(());
             }
         };
+        if let Some(limit_bytes) = plan.limit_bytes {
+            connection_guard::start(limit_bytes, running.node())?;
+        }
         output::note(&format!(
             "{region} answers on {scheme}://{}",
             running.address()
