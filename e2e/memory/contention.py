@@ -87,7 +87,8 @@ def largest_write(routes: Routes, shrink: int, nodes: list[Node]) -> Workloads:
         return write.result() and drop(node)
 
     yield "redis:sets with the largest allowance, beside the overview", Prepared(itertools.chain(setup, [value]), survive)
-    yield "redis:sets with the largest allowance, beside the largest entries", Prepared(iter([small_catalog]), replicate)
+    # The write is repeated until the node has freed the large catalog.
+    yield "redis:sets with the largest allowance, beside the largest entries", Prepared(iter([small_catalog, optional_write]), replicate)
     yield "redis:sets with the largest allowance, beside unreserved memory", exceed_plan
     yield "redis:sets with the largest allowance, beside stalled clients", send
     yield "redis:keys COPY with the largest entries, in conflict", conflict

@@ -18,7 +18,6 @@ use super::spool::{Spool, Spooled};
 use super::turn;
 use crate::node::LocalRegion;
 use crate::peers::board::{Phase, Trouble};
-use atoll_node_host::surroundings::Work;
 use atoll_node_host::tls::{self, NodeTls, Side};
 use atoll_node_host::traffic::Purpose;
 
@@ -211,19 +210,9 @@ impl Dial {
             Input::Signal(signal) => Some(Arrival::Signal(signal)),
             Input::Message(message) => Some(Arrival::Message(message)),
             Input::Part(part) => spool
-                .push(&part, |bytes| self.has_disk_for(bytes))
+                .push(&part, |bytes| super::spool::has_disk_for(&self.node, bytes))
                 .map(Arrival::LargeBatch),
         }
-    }
-
-    /// Whether a file of this size may begin, or, with `None`, continue.
-    fn has_disk_for(&self, new_bytes: Option<usize>) -> bool {
-        let raft = &self.node.raft;
-        matches!(self.node.host.surroundings.work, Work::Threads)
-            && raft.has_reserve()
-            && new_bytes.is_none_or(|bytes| {
-                raft.full_disk().is_none() && raft.lacks_room_for(bytes).is_none()
-            })
     }
 
     /// Reads frames until the connection ends; answers with why.

@@ -1,6 +1,6 @@
 //! The serving end of a link: one task a puller, from its Hello to the end of its stream.
 
-use std::cell::OnceCell;
+use std::cell::{OnceCell, RefCell};
 use std::convert::Infallible;
 use std::sync::{Arc, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -24,7 +24,9 @@ use atoll_replication::source::{Source, SourceLimits};
 use atoll_store::{Arrival, StoreError};
 
 use super::handover::Position;
+use super::sending_turn::SendingTurn;
 use super::throttle::Throttle;
+use super::unsent::Unsent;
 use crate::member_view::visitors::{OpenTo, Visitor};
 use crate::node::LocalRegion;
 use atoll_node_host::memory::{Pool, Reservation};
@@ -114,6 +116,8 @@ async fn converse(
     let mut messages = node.ephemeral.feed_as(Reader::Link);
     // On a full connection, entries and ephemeral messages alternate.
     let mut is_turn_of_messages = false;
+    let mut sending_turn = RefCell::<SendingTurn>::default();
+    let mut unsent: Option<Unsent> = None;
     loop {
         if node.raft.published.is_replacing() {
             return Err(
@@ -146,6 +150,7 @@ async fn converse(
                 let log = RegionLog {
                     node,
                     last,
+                    sending_turn: &sending_turn,
                     turn: OnceCell::new(),
                 };
                 let next = source.next_with(&log, || node.peers.knowledge(), now);
@@ -158,15 +163,18 @@ async fn converse(
                     0
                 };
                 // The next link loads its copy of a large entry only after this one is encoded.
-                let _turn: Option<RegionLog<'_>> = (bytes > LARGE_BYTES).then_some(log);
-                let frame = node.host.surroundings.work.run_sized(bytes, || {
+                let loading: Option<RegionLog<'_>> = (bytes > LARGE_BYTES).then_some(log);
+                let mut frame = node.host.surroundings.work.run_sized(bytes, || {
                     node.peers
                         .last_batch
                         .encode(&node.host.memory, &mut encoder, &message)
                 });
-                if let Downstream::Batch(batch) = &message {
+                if let Downstream::Batch(batch) = message {
+                    shipped.tell(node, &source, &batch, began);
+                    drop((batch, loading));
+                    unsent = Unsent::split_if_needed(node, &mut frame);
                     sender.push_batch(frame, now.elapsed);
-                    shipped.tell(node, &source, batch, began);
+                    sending_turn.borrow_mut().release();
                     last_batch_at = now.elapsed;
                     is_turn_of_messages = true;
                 } else {
@@ -178,6 +186,13 @@ async fn converse(
                 Some(chunk) => permit.send(chunk),
                 None => break false,
             }
+            Unsent::refill(
+                &mut unsent,
+                &mut sender,
+                node.host.surroundings.work,
+                now.elapsed,
+            )
+            .map_err(|error| format!("cannot read an outgoing batch from disk: {error}"))?;
         };
         let now = node.host.clock.elapsed();
         if sender.batch_bytes() == 0 {
@@ -208,6 +223,7 @@ async fn converse(
             }
             _ = frames.reserve(), if is_blocked => {}
             () = messages.changed() => {}
+            () = sending_turn.get_mut().changed() => {}
             _ = flushes.changed() => source.flush(),
             _ = arrivals.changed(), if source.awaits_entries() && linger.is_none() => {}
             _ = revision.changed(), if source.awaits_knowledge() => {}
@@ -386,6 +402,7 @@ struct RegionLog<'a> {
     node: &'a LocalRegion,
     /// The last arrival that is told.
     last: u64,
+    sending_turn: &'a RefCell<SendingTurn>,
     /// Taken at the first read from disk.
     turn: OnceCell<(Reservation, MutexGuard<'a, ()>)>,
 }
@@ -500,8 +517,7 @@ impl Log for RegionLog<'_> {
     }
 
     fn may_read(&self, position: u64) -> bool {
-        let (large, host) = (&self.node.raft.published.large, &self.node.host);
-        large.may_send(position, &host.memory, host.clock.elapsed())
+        self.sending_turn.borrow_mut().permits(self.node, position)
     }
 
     fn entry(&self, dot: Dot) -> Result<Option<Bytes>, StoreError> {
@@ -529,6 +545,7 @@ mod tests {
     use atoll_replication::message::{Carries, LINK_VERSION};
     use atoll_store::engine::HUGE_VALUE_BYTES;
     use atoll_store::{Command, Request};
+    use futures_util::FutureExt as _;
 
     use super::*;
     use crate::fixture::Fixture;
@@ -565,15 +582,19 @@ mod tests {
         assert!(eu.raft.reading_turn(index).await.is_some());
 
         let node = LocalRegion::new(Arc::clone(&eu.host), Arc::clone(&eu.raft)).unwrap();
+        let sending_turn = RefCell::<SendingTurn>::default();
         let open = || RegionLog {
+            sending_turn: &sending_turn,
             node: &node,
             last: u64::MAX,
             turn: OnceCell::new(),
         };
         let memory = &eu.host.memory;
         let dot: Dot = open().header(index).unwrap().dot;
-        let write: Reservation = memory.charge(Pool::Apply, memory.plan().request_bytes_max());
+        let write: Reservation = memory.reserve_replicated(3 * HUGE_VALUE_BYTES).await;
         assert!(!open().may_read(index));
+        let mut next_write = Box::pin(memory.reserve_replicated(3 * HUGE_VALUE_BYTES));
+        assert!(next_write.as_mut().now_or_never().is_none());
         assert!(open().entry(dot).unwrap().is_none());
         // A scan ends before the huge entry.
         assert_eq!(open().read(1, usize::MAX, &mut |_| true).unwrap(), index);
@@ -586,6 +607,13 @@ mod tests {
         assert!(node.peers.log_turn.try_lock().is_err());
         drop(log);
         assert!(memory.reserved_bytes(Pool::Replication) < HUGE_VALUE_BYTES);
+
+        // A turn that the link does not release expires.
+        assert!(next_write.as_mut().now_or_never().is_none());
+        let mut unused: SendingTurn = sending_turn.take();
+        unused.changed().await;
+        assert!(matches!(unused, SendingTurn::Free));
+        drop(next_write.await);
     }
 
     /// Caught: a thief of a removed region's certificate read on under the name of another one.

@@ -5,7 +5,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, Read as _, Seek as _, Write as _};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -15,6 +15,8 @@ use atoll_node_host::memory::{MemoryBudget, Pool, Reservation};
 use atoll_node_host::surroundings::Work;
 use atoll_replication::frame::{self, FRAME_BYTES_MAX, LINK_HEADER_BYTES, Part};
 use atoll_replication::message::Batch;
+
+use crate::node::LocalRegion;
 
 /// The size of a write. A smaller frame needs no file.
 const BUFFER_BYTES: usize = 256 << 10;
@@ -124,7 +126,7 @@ impl Spool {
         if bytes <= BUFFER_BYTES {
             return Place::Buffer;
         }
-        let error: io::Error = match has_disk.then(|| self.create_file()) {
+        let error: io::Error = match has_disk.then(|| create_file(&self.directory)) {
             Some(Ok(file)) => return Place::File(file),
             Some(Err(error)) => error,
             None => disk_full(),
@@ -138,14 +140,23 @@ impl Spool {
             Err(_) => Place::Discarded(error),
         }
     }
+}
 
-    fn create_file(&self) -> io::Result<File> {
-        let name: String = format!("incoming-batch-{}", rand::random::<u64>());
-        let path: PathBuf = self.directory.join(name);
-        let file: File = File::create_new(&path)?;
-        fs::remove_file(&path)?;
-        Ok(file)
-    }
+/// Whether a file of this size may begin, or, with `None`, continue.
+pub(super) fn has_disk_for(node: &LocalRegion, new_bytes: Option<usize>) -> bool {
+    let raft = &node.raft;
+    matches!(node.host.surroundings.work, Work::Threads)
+        && raft.has_reserve()
+        && new_bytes
+            .is_none_or(|bytes| raft.full_disk().is_none() && raft.lacks_room_for(bytes).is_none())
+}
+
+pub(super) fn create_file(directory: &Path) -> io::Result<File> {
+    let name: String = format!("link-batch-{}", rand::random::<u64>());
+    let path: PathBuf = directory.join(name);
+    let file: File = File::create_new(&path)?;
+    fs::remove_file(&path)?;
+    Ok(file)
 }
 
 impl Spooled {
