@@ -58,6 +58,8 @@ struct Shared {
     pools: [PoolState; Pool::ALL.len()],
     overflow: Lane,
     excess: Excess,
+    /// Keeps large entries apart from each other while they overtake a write.
+    entry_turn: Arc<Semaphore>,
     /// See [`ReadTurn`].
     read_turn: Arc<Semaphore>,
     /// The reservations of [`Pool::Apply`] that no longer wait for other work to end.
@@ -92,6 +94,7 @@ pub struct Reservation {
     pool: Pool,
     bytes: usize,
     permit: Option<OwnedSemaphorePermit>,
+    entry_turn: Option<Box<OwnedSemaphorePermit>>,
     /// Whether it counts towards `granted_bytes`.
     is_granted: bool,
     backlog: Option<Backlog>,
@@ -145,6 +148,7 @@ impl MemoryBudget {
             pools,
             overflow,
             excess: Excess::default(),
+            entry_turn: Arc::new(Semaphore::new(1)),
             read_turn: Arc::new(Semaphore::new(1)),
             granted_bytes: AtomicUsize::new(0),
             committed_bytes: AtomicUsize::new(0),
@@ -194,6 +198,7 @@ impl MemoryBudget {
             pool,
             bytes: 0,
             permit: None,
+            entry_turn: None,
             is_granted: false,
             backlog: None,
         }
@@ -390,6 +395,7 @@ impl Reservation {
 impl Drop for Reservation {
     fn drop(&mut self) {
         self.record(0);
+        drop(self.entry_turn.take());
     }
 }
 

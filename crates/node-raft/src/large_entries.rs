@@ -103,7 +103,8 @@ impl LargeEntries {
         self.headers().clear();
     }
 
-    fn is_unknown(&self, index: u64) -> bool {
+    /// Whether the entry can be huge without having a header. Index 0 stands for any entry.
+    pub fn is_unknown(&self, index: u64) -> bool {
         index.max(1) <= self.unknown_through.load(Ordering::Relaxed)
     }
 

@@ -2,6 +2,7 @@
 //!
 //! Apply runs one write at a time, so all writes share the first allowance, and those that need more take turns.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
@@ -125,11 +126,13 @@ impl MemoryBudget {
     /// Reserves memory for a large entry of another region, in turn with enlarged allowances. Keeps new large requests out, and waits
     /// up to [`WAIT`] for those that have begun. Cancel-safe.
     pub async fn reserve_replicated(&self, bytes: usize) -> Reservation {
-        let reservation: Reservation = tokio::select! {
+        let mut reservation: Reservation = tokio::select! {
             biased;
             reservation = self.reserve(Pool::Apply, bytes) => reservation,
             () = self.until_turn_awaits_votes() => self.charge(Pool::Apply, bytes),
         };
+        let turn = Arc::clone(&self.0.entry_turn).acquire_owned().await;
+        reservation.entry_turn = turn.ok().map(Box::new);
         self.await_spare(bytes, 0, WAIT).await;
         // A write can outlive its proposer's turn. The entry could not be applied before that write anyway.
         while self.0.committed_bytes.load(Relaxed) > 0 {

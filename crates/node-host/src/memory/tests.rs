@@ -320,3 +320,15 @@ async fn only_one_script_starts_beside_the_largest_write() {
     drop(committed);
     assert!(tokio::time::timeout(WAIT, second).await.is_ok());
 }
+
+#[tokio::test(start_paused = true)]
+async fn entries_overtake_a_consensus_write_one_at_a_time() {
+    let budget = limited(512);
+    let _write = budget.admit_to_apply(50 * MIB, 0).await.unwrap();
+    let _awaiting = budget.awaiting_votes();
+    let first = budget.reserve_replicated(96 * MIB).await;
+    let mut second = Box::pin(budget.reserve_replicated(96 * MIB));
+    assert!(tokio::time::timeout(5 * WAIT, &mut second).await.is_err());
+    drop(first);
+    assert!(tokio::time::timeout(WAIT, second).await.is_ok());
+}

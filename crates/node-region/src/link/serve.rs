@@ -174,13 +174,13 @@ async fn converse(
                     drop((batch, loading));
                     unsent = Unsent::split_if_needed(node, &mut frame);
                     sender.push_batch(frame, now.elapsed);
-                    sending_turn.borrow_mut().release();
                     last_batch_at = now.elapsed;
                     is_turn_of_messages = true;
                 } else {
                     sender.push_control(frame);
                 }
             }
+            sending_turn.get_mut().release();
             messages.send_to(&mut source, &mut sender, &mut encoder);
             match sender.next_chunk(node.host.clock.elapsed()) {
                 Some(chunk) => permit.send(chunk),
@@ -517,12 +517,14 @@ impl Log for RegionLog<'_> {
     }
 
     fn may_read(&self, position: u64) -> bool {
-        self.sending_turn.borrow_mut().permits(self.node, position)
+        let first: u64 = position.max(self.node.raft.published.retained().dropped + 1);
+        self.sending_turn.borrow_mut().permits(self.node, first)
     }
 
     fn entry(&self, dot: Dot) -> Result<Option<Bytes>, StoreError> {
         let header: Option<Header> = self.node.raft.published.large.of(dot);
-        if header.is_some_and(|header| !self.may_read(header.index)) {
+        let index: u64 = header.map_or(0, |header| header.index);
+        if !self.sending_turn.borrow_mut().permits(self.node, index) {
             // The target asks again.
             return Ok(None);
         }
