@@ -70,6 +70,19 @@ def largest_write(routes: Routes, shrink: int, nodes: list[Node]) -> Workloads:
         with ThreadPoolExecutor(len(origins)) as threads:
             return all(threads.map(write_until_served, origins))
 
+    def relay(node: Node) -> bool:
+        """The small region must send each entry while it applies the next ones."""
+        def switch_links(operation: str) -> None:
+            for origin in origins[1:]:
+                assert web("POST", routes[operation][1].replace("{name}", f"{origin.region}:{node.region}"))(node)
+
+        switch_links("pauseLink")
+        try:
+            with ThreadPoolExecutor(len(origins)) as threads:
+                return all(threads.map(write_until_served, origins[1:])) and all(reaches(origin, node) for origin in origins[1:])
+        finally:
+            switch_links("resumeLink")
+
     def send(node: Node) -> bool:
         with ThreadPoolExecutor(1 + len(load)) as threads, contextlib.ExitStack() as stalled:
             def stall(data: bytes) -> None:
@@ -92,6 +105,7 @@ def largest_write(routes: Routes, shrink: int, nodes: list[Node]) -> Workloads:
     yield "redis:sets with the largest allowance, beside unreserved memory", exceed_plan
     yield "redis:sets with the largest allowance, beside stalled clients", send
     yield "redis:keys COPY with the largest entries, in conflict", conflict
+    yield "redis:keys COPY with the largest entries, relayed by the small region", relay
 
 
 @contextlib.contextmanager
@@ -116,12 +130,26 @@ def begin_write(threads: ThreadPoolExecutor, node: Node, shrink: int) -> Future[
 
 def largest_entry(prefix: str) -> Request:
     """A short transaction whose log entry has almost 48 MiB."""
-    return redis(["MULTI"], *(["COPY", "incompressible", f"{prefix}{n}"] for n in range(6)), ["EXEC"])
+    return redis(["MULTI"], *(["COPY", "incompressible", f"{prefix}{n}", "REPLACE"] for n in range(6)), ["EXEC"])
 
 
 def write_until_served(node: Node) -> bool:
     """All regions write the same keys, and then keys of their own."""
     return all(any(largest_entry(prefix)(node) for _ in range(20)) for prefix in ("shared", f"{node.region}-own"))
+
+
+def reaches(origin: Node, target: Node) -> bool:
+    """Whether the origin's writes so far arrive in time."""
+    path, deadline = f"/v1/collections/probe/keys/{time.time_ns()}", time.monotonic() + TIMEOUT_SECONDS
+    is_written = False
+    while time.monotonic() < deadline:
+        is_written = is_written or web("PUT", path, 1)(origin)
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", target.port, timeout=TIMEOUT_SECONDS)) as connection:
+            connection.request("GET", path)
+            if connection.getresponse().status == 200:
+                return True
+        time.sleep(0.25)
+    return False
 
 
 def repeat(request: Request, node: Node, is_done: Callable[[], bool]) -> None:
