@@ -10,6 +10,7 @@ import socket
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor, wait
+from functools import partial
 
 from nodes import COLLECTIONS, Node
 from protocols import TIMEOUT_SECONDS, Request, redis, web
@@ -76,10 +77,11 @@ def largest_write(routes: Routes, shrink: int, nodes: list[Node]) -> Workloads:
             for origin in origins[1:]:
                 assert web("POST", routes[operation][1].replace("{name}", f"{origin.region}:{node.region}"))(node)
 
-        switch_links("pauseLink")
         try:
+            switch_links("pauseLink")
             with ThreadPoolExecutor(len(origins)) as threads:
-                return all(threads.map(write_until_served, origins[1:])) and all(reaches(origin, node) for origin in origins[1:])
+                is_served = all(threads.map(partial(write_until_served, name="relayed"), origins[1:]))
+            return is_served and all(reaches(origin, node) for origin in origins[1:])
         finally:
             switch_links("resumeLink")
 
@@ -130,12 +132,12 @@ def begin_write(threads: ThreadPoolExecutor, node: Node, shrink: int) -> Future[
 
 def largest_entry(prefix: str) -> Request:
     """A short transaction whose log entry has almost 48 MiB."""
-    return redis(["MULTI"], *(["COPY", "incompressible", f"{prefix}{n}", "REPLACE"] for n in range(6)), ["EXEC"])
+    return redis(["MULTI"], *(["COPY", "incompressible", f"{prefix}{n}"] for n in range(6)), ["EXEC"])
 
 
-def write_until_served(node: Node) -> bool:
+def write_until_served(node: Node, name: str = "shared") -> bool:
     """All regions write the same keys, and then keys of their own."""
-    return all(any(largest_entry(prefix)(node) for _ in range(20)) for prefix in ("shared", f"{node.region}-own"))
+    return all(any(largest_entry(prefix)(node) for _ in range(20)) for prefix in (name, f"{node.region}-{name}"))
 
 
 def reaches(origin: Node, target: Node) -> bool:

@@ -46,7 +46,23 @@ impl SendingTurn {
         if !is_huge && !large.is_unknown(index) {
             return true;
         }
+        self.take(node, index, is_huge, may_send)
+    }
+
+    /// Most entries of unknown size are small. They wait only for large writes, and then share one turn until it expires.
+    fn take(
+        &mut self,
+        node: &LocalRegion,
+        index: u64,
+        is_huge: bool,
+        may_send: impl FnOnce() -> bool,
+    ) -> bool {
+        let memory = &node.host.memory;
         let was_free: bool = matches!(self, SendingTurn::Free);
+        let room: usize = memory
+            .available_bytes()
+            .saturating_sub(UNKNOWN_SENDING_BYTES);
+        let may_skip: bool = was_free && !is_huge && memory.reserved_bytes(Pool::Apply) <= room;
         if was_free {
             let raft = Arc::clone(&node.raft);
             *self = SendingTurn::Requested(Box::pin(async move { raft.reading_turn(index).await }));
@@ -55,18 +71,14 @@ impl SendingTurn {
             self.changed().now_or_never();
         }
         if let SendingTurn::Held { turn, is_used, .. } = self {
-            *is_used = true;
+            *is_used |= is_huge || was_free;
             // There are no turns while a write waits for disk space.
             return turn.is_some() || may_send();
         }
-        // Most entries of unknown size are small, so they wait only if memory is short.
-        let fits: bool = !is_huge
-            && memory.reserved_bytes(Pool::Apply) + UNKNOWN_SENDING_BYTES
-                <= memory.available_bytes();
-        if fits && was_free {
+        if may_skip {
             *self = SendingTurn::Free;
         }
-        fits
+        may_skip
     }
 
     /// Waits until the turn is granted, or has expired. Must be polled whenever the link waits. Cancel-safe.
@@ -85,10 +97,43 @@ impl SendingTurn {
         };
     }
 
-    /// Releases the turn if an entry has been loaded with it.
+    /// Releases the turn once it has served its purpose.
     pub(super) fn release(&mut self) {
         if matches!(self, SendingTurn::Held { is_used: true, .. }) {
             *self = SendingTurn::Free;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
+    use super::*;
+    use crate::fixture::Fixture;
+
+    const MIB: usize = 1 << 20;
+
+    #[tokio::test]
+    async fn entries_of_unknown_size_wait_only_for_large_writes_and_share_a_turn() {
+        let eu = Fixture::small().await;
+        let node = LocalRegion::new(Arc::clone(&eu.host), Arc::clone(&eu.raft)).unwrap();
+        let (memory, mut turn) = (&eu.host.memory, SendingTurn::default());
+        let other_work = [
+            memory.charge(Pool::Apply, 20 * MIB),
+            memory.charge(Pool::Clients, 100 * MIB),
+        ];
+        assert!(turn.take(&node, 1, false, || false));
+        assert_eq!(memory.reserved_bytes(Pool::Apply), 20 * MIB);
+        drop(other_work);
+
+        let write = memory.reserve_replicated(135 * MIB).await;
+        assert!(!turn.take(&node, 1, false, || false));
+        drop(write);
+        turn.changed().await;
+        for is_huge in [false, false, true] {
+            assert!(turn.take(&node, 1, is_huge, || false));
+            turn.release();
+            assert_eq!(memory.reserved_bytes(Pool::Apply) == 0, is_huge);
         }
     }
 }
