@@ -20,6 +20,8 @@ mod proposing;
 mod pulls;
 mod sending_turn;
 pub mod serve;
+#[cfg(test)]
+mod serve_tests;
 mod spool;
 mod throttle;
 mod turn;

@@ -24,7 +24,7 @@ use atoll_replication::source::{Source, SourceLimits};
 use atoll_store::{Arrival, StoreError};
 
 use super::handover::Position;
-use super::sending_turn::SendingTurn;
+use super::sending_turn::{SendingTurn, loading_bytes};
 use super::throttle::Throttle;
 use super::unsent::Unsent;
 use crate::member_view::visitors::{OpenTo, Visitor};
@@ -408,8 +408,8 @@ struct RegionLog<'a> {
 }
 
 impl RegionLog<'_> {
-    /// Reads from disk, one link at a time. `first` describes the first entry, if that is known to be large.
-    fn load<T>(&self, first: Option<Header>, read: impl FnOnce() -> T) -> T {
+    /// Reads from disk, one link at a time. `first` is the arrival index of the first entry, or 0 if unknown.
+    fn load<T>(&self, first: u64, read: impl FnOnce() -> T) -> T {
         let node = self.node;
         node.host.surroundings.work.run_here(|| {
             self.turn.get_or_init(move || {
@@ -418,7 +418,7 @@ impl RegionLog<'_> {
                     .log_turn
                     .lock()
                     .unwrap_or_else(PoisonError::into_inner);
-                let bytes: usize = first.map_or(0, Header::sending_bytes);
+                let bytes: usize = loading_bytes(node, first);
                 (node.host.memory.charge(Pool::Replication, bytes), turn)
             });
             read()
@@ -498,9 +498,7 @@ impl Log for RegionLog<'_> {
                     let has_next: bool = arrival.index + 1 < stop;
                     show(arrival) && has_next
                 };
-                self.load(large.at(from), || {
-                    self.node.raft.log.read(from, &mut show_until_stop)
-                })?;
+                self.load(from, || self.node.raft.log.read(from, &mut show_until_stop))?;
             }
         }
         Ok(next)
@@ -528,7 +526,7 @@ impl Log for RegionLog<'_> {
             // The target asks again.
             return Ok(None);
         }
-        let arrival = self.load(header, || self.node.raft.log.entry(dot))?;
+        let arrival = self.load(index, || self.node.raft.log.entry(dot))?;
         let arrival = arrival.filter(|arrival| arrival.index <= self.last);
         Ok(arrival.map(|arrival| arrival.frame))
     }
