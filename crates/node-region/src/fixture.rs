@@ -34,6 +34,9 @@ use crate::rollback::RollbackCheck;
 pub(crate) const ME: ReplicaId = ReplicaId(1);
 pub(crate) const PEER: ReplicaId = ReplicaId(2);
 const CONFIG: &str = "{ store: { name: shop, id: '0000000000000001' }, region: eu, listen: '127.0.0.1:0', data: eu }";
+const IN_LINE: Work = Work::InLine {
+    sync_after: || Duration::ZERO,
+};
 
 /// The leader of region `eu`, which is the only member of a store at the newest feature level.
 pub(crate) struct Fixture {
@@ -54,19 +57,47 @@ impl Fixture {
 
     /// With a memory limit of 256 MiB.
     pub(crate) async fn small() -> Fixture {
-        Fixture::with_memory(MemoryBudget::new(Plan::new(None, Some(256 << 20)))).await
+        Fixture::with_memory(small_budget()).await
+    }
+
+    /// Like [`Fixture::small`], but links can keep frames in temporary files. Raft still runs inline.
+    pub(crate) async fn small_with_files() -> Fixture {
+        Fixture::create(small_budget(), Work::Threads).await
     }
 
     pub(crate) async fn with_memory(memory: MemoryBudget) -> Fixture {
+        Fixture::create(memory, IN_LINE).await
+    }
+
+    /// Stops Raft and starts a new node on the same engine.
+    pub(crate) async fn restart(self) -> Fixture {
+        Box::pin(self.raft.group.stop()).await;
+        let memory = MemoryBudget::new(*self.host.memory.plan());
+        let engine: Arc<dyn Engine> = Arc::clone(&self.raft.engine);
+        Fixture::open(engine, memory, self.host.surroundings.work).await
+    }
+
+    async fn create(memory: MemoryBudget, work: Work) -> Fixture {
         let engine: Arc<dyn Engine> = Arc::new(MemoryEngine::new());
+        Region::form(&*engine, &identity()).unwrap();
+        let fixture = Fixture::open(engine, memory, work).await;
+        let (now, level) = (fixture.host.clock.timestamp(), Level::NEWEST);
+        fixture.commit(Command::Announce { now }).await;
+        fixture.commit(Command::Level { now, level }).await;
+        fixture
+    }
+
+    async fn open(engine: Arc<dyn Engine>, memory: MemoryBudget, work: Work) -> Fixture {
         let surroundings = Surroundings {
             engine: Some(Arc::clone(&engine)),
-            work: Work::InLine {
-                sync_after: || Duration::ZERO,
-            },
+            work,
             ..Surroundings::default()
         };
-        let config = NodeConfig::from_yaml("eu.yaml", CONFIG).unwrap();
+        let mut config = NodeConfig::from_yaml("eu.yaml", CONFIG).unwrap();
+        if matches!(work, Work::Threads) {
+            // Links unlink their files at once, so nothing needs cleanup.
+            config.data = std::env::temp_dir();
+        }
         let clock = Clock::new(surroundings.wall_ms, 0, Duration::from_secs(60));
         let host = Host::new(
             config,
@@ -84,8 +115,7 @@ impl Fixture {
         let time = ClockCheck::new(&host, &raft, &peers);
         let rollback = RollbackCheck::new(&host, &raft, &peers, &members);
         let admission = Admission::new(&host, &raft, &members, &rollback, &time);
-        let (now, level) = (host.clock.timestamp(), Level::NEWEST);
-        let fixture = Fixture {
+        Fixture {
             host,
             raft,
             peers,
@@ -94,10 +124,7 @@ impl Fixture {
             time,
             rollback,
             admission,
-        };
-        fixture.commit(Command::Announce { now }).await;
-        fixture.commit(Command::Level { now, level }).await;
-        fixture
+        }
     }
 
     pub(crate) async fn commit(&self, command: Command) {
@@ -135,16 +162,23 @@ impl Fixture {
     }
 }
 
-async fn start_raft(host: &Arc<Host>, engine: Arc<dyn Engine>) -> Arc<RaftNode> {
-    let identity = Identity {
+fn small_budget() -> MemoryBudget {
+    MemoryBudget::new(Plan::new(None, Some(256 << 20)))
+}
+
+fn identity() -> Identity {
+    Identity {
         store: StoreId(1),
         region: "eu".parse().unwrap(),
         replica: ME,
-    };
-    Region::form(&*engine, &identity).unwrap();
+    }
+}
+
+async fn start_raft(host: &Arc<Host>, engine: Arc<dyn Engine>) -> Arc<RaftNode> {
+    let identity: Identity = identity();
     let region = Region::open(Arc::clone(&engine)).unwrap().unwrap();
     let published = Arc::new(Published::new(&region, Arc::clone(&host.metrics)));
-    let (work, clock) = (host.surroundings.work, host.clock.clone());
+    let (work, clock) = (IN_LINE, host.clock.clone());
     let disk = DiskHealth::new(work);
     let levels = NodeLevels::open(&engine, clock, Arc::clone(&published), disk.clone()).unwrap();
     let client = NodeClient::new(Dialer::default(), Duration::from_secs(1));
