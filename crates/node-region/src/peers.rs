@@ -7,13 +7,12 @@ mod large_frames;
 mod last_batch;
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::watch;
 
 use atoll_core::{Dot, ReplicaId, VersionVector};
-use atoll_node_raft::reading_turn::ReadingTurn;
 use atoll_replication::Now;
 use atoll_replication::clock::{ClockState, Offset, skew};
 use atoll_replication::knowledge::Knowledge;
@@ -33,8 +32,6 @@ pub struct Peers {
     pub(crate) last_batch: last_batch::LastBatch,
     /// Held by the outgoing link that is loading entries from disk, or encoding a large one that it has loaded.
     pub(crate) log_turn: Mutex<()>,
-    /// While one outgoing link holds this turn, all links may load entries of unknown size.
-    pub(crate) shared_turn: watch::Sender<Weak<ReadingTurn>>,
     clocks: Mutex<BTreeMap<ReplicaId, Reading>>,
     heard: Mutex<BTreeMap<ReplicaId, Duration>>,
     proved: Mutex<Proved>,
@@ -73,7 +70,6 @@ impl Peers {
             flushes: watch::Sender::default(),
             last_batch: last_batch::LastBatch::default(),
             log_turn: Mutex::default(),
-            shared_turn: watch::Sender::default(),
             clocks: Mutex::default(),
             heard: Mutex::default(),
             proved: Mutex::default(),

@@ -2,11 +2,12 @@
 //!
 //! The link keeps sending heartbeats while it waits, and releases the turn before it transmits the entry.
 //!
-//! Most entries of unknown size are small. They need a turn only beside other large work, and all links then share that turn.
+//! Most entries of unknown size are small. Links load them whenever large work leaves room, and pause that work to make room.
 
 #[cfg(test)]
 mod tests;
 
+use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,15 +15,17 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
-use atoll_node_host::memory::{Pool, STANDARD_BYTES};
+use atoll_node_host::memory::{MemoryBudget, Pool, Reservation, STANDARD_BYTES};
 use atoll_node_raft::large_entries::Header;
 use atoll_node_raft::reading_turn::ReadingTurn;
 use atoll_store::engine::HUGE_VALUE_BYTES;
 
 use crate::node::LocalRegion;
+use crate::raft_node::RaftNode;
 
-/// The longest turn. A link may be unable to use its turn at once: its connection is full, or the target must ask for the entry again.
+/// How long a pause or an unused turn lasts. The link's connection may be full, or the target must ask for the entry again.
 const HELD_MAX: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The memory to load the largest entry.
 const UNKNOWN_SENDING_BYTES: usize = 96 << 20;
 
@@ -35,26 +38,12 @@ pub(super) enum SendingTurn {
         is_huge: bool,
     },
     Held {
-        turn: Option<Arc<ReadingTurn>>,
+        turn: Option<ReadingTurn>,
+        is_used: bool,
         until: Instant,
-        /// Entries of unknown size use a turn for as long as they waited for it. `None` if a huge entry requested the turn.
-        shared_until: Option<Instant>,
     },
-}
-
-fn takes_turns(node: &LocalRegion) -> bool {
-    let limit_bytes: Option<usize> = node.host.memory.plan().limit_bytes;
-    limit_bytes.is_some_and(|bytes| bytes < 2 * STANDARD_BYTES)
-}
-
-/// The memory to charge while a link loads entries from an arrival index.
-pub(super) fn loading_bytes(node: &LocalRegion, index: u64) -> usize {
-    let large = &node.raft.published.large;
-    match large.at(index) {
-        Some(header) => header.sending_bytes(),
-        None if large.is_unknown(index) && takes_turns(node) => UNKNOWN_SENDING_BYTES,
-        None => 0,
-    }
+    /// Keeps large work waiting, but counts no bytes, so all links find room.
+    Pausing { _pool: Reservation, until: Instant },
 }
 
 impl SendingTurn {
@@ -79,93 +68,110 @@ impl SendingTurn {
         is_huge: bool,
         may_send: impl FnOnce() -> bool,
     ) -> bool {
-        let may_skip = || !is_huge && has_room_for_unknown(node);
-        if matches!(self, SendingTurn::Free) && !may_skip() {
-            *self = SendingTurn::request(node, index, is_huge);
+        let has_room = || !is_huge && has_room_for_unknown(&node.host.memory);
+        let must_request: bool = match self {
+            SendingTurn::Free => !has_room(),
+            SendingTurn::Requested { is_huge: false, .. } | SendingTurn::Pausing { .. } => is_huge,
+            SendingTurn::Requested { .. } | SendingTurn::Held { .. } => false,
+        };
+        if must_request {
+            let raft = Arc::clone(&node.raft);
+            let next: BoxFuture<'static, SendingTurn> = if is_huge {
+                Box::pin(await_turn(raft, index))
+            } else {
+                Box::pin(await_room(raft, node.host.memory.clone(), index))
+            };
+            *self = SendingTurn::Requested { next, is_huge };
         }
         if matches!(self, SendingTurn::Requested { .. }) {
             self.changed().now_or_never();
         }
-        match self {
-            SendingTurn::Free => !is_huge,
-            SendingTurn::Requested { is_huge: true, .. } => may_skip(),
-            SendingTurn::Requested { .. } => {
-                let has_room: bool = may_skip();
-                if has_room {
-                    *self = SendingTurn::Free;
-                }
-                has_room
-            }
-            SendingTurn::Held {
-                turn,
-                until,
-                shared_until,
-            } => {
-                let end: Option<Instant> = if is_huge {
-                    Some(Instant::now())
-                } else {
-                    *shared_until
-                };
-                *until = end.unwrap_or(*until).min(*until);
-                // There are no turns while a write waits for disk space.
-                turn.is_some() || may_send()
-            }
+        if let SendingTurn::Held { turn, is_used, .. } = self {
+            *is_used = true;
+            // There are no turns while a write waits for disk space.
+            return turn.is_some() || may_send();
+        }
+        has_room()
+    }
+
+    /// The memory to charge while the link loads entries from an arrival index.
+    pub(super) fn loading_bytes(&self, node: &LocalRegion, index: u64) -> usize {
+        let large = &node.raft.published.large;
+        let known: usize = large.at(index).map_or(0, Header::sending_bytes);
+        let is_reserved: bool = matches!(self, SendingTurn::Held { turn: Some(_), .. });
+        if large.is_unknown(index) && takes_turns(node) && !is_reserved {
+            known.max(UNKNOWN_SENDING_BYTES)
+        } else {
+            known
         }
     }
 
-    fn request(node: &LocalRegion, index: u64, is_huge: bool) -> SendingTurn {
-        let (raft, peers) = (Arc::clone(&node.raft), Arc::clone(&node.peers));
-        let next: BoxFuture<'static, SendingTurn> = Box::pin(async move {
-            let began: Instant = Instant::now();
-            let mut shared = peers.shared_turn.subscribe();
-            let sharing = async {
-                shared
-                    .wait_for(|turn| turn.strong_count() > 0)
-                    .await
-                    .is_ok()
-            };
-            let turn: Option<Arc<ReadingTurn>> = tokio::select! {
-                biased;
-                true = sharing, if !is_huge => return SendingTurn::Free,
-                turn = raft.reading_turn(index) => turn.map(Arc::new),
-            };
-            if !is_huge && let Some(turn) = &turn {
-                peers.shared_turn.send_replace(Arc::downgrade(turn));
-            }
-            let now: Instant = Instant::now();
-            SendingTurn::Held {
-                turn,
-                until: now + HELD_MAX,
-                shared_until: (!is_huge).then_some(now + (now - began)),
-            }
-        });
-        SendingTurn::Requested { next, is_huge }
-    }
-
-    /// Waits until the turn is granted, is shared by another link, or has expired. Must be polled whenever the link waits. Cancel-safe.
+    /// Waits until there is room, or the turn is granted or has expired. Must be polled whenever the link waits. Cancel-safe.
     pub(super) async fn changed(&mut self) {
         *self = match self {
-            SendingTurn::Free => std::future::pending().await,
+            SendingTurn::Free => pending().await,
             SendingTurn::Requested { next, .. } => next.await,
-            SendingTurn::Held { until, .. } => {
+            SendingTurn::Held { until, .. } | SendingTurn::Pausing { until, .. } => {
                 tokio::time::sleep_until(*until).await;
                 SendingTurn::Free
             }
         };
     }
 
-    /// Releases the turn once it has served its purpose.
+    /// Releases a turn that has served its purpose, or a pause that has expired.
     pub(super) fn release(&mut self) {
-        if matches!(self, SendingTurn::Held { until, .. } if *until <= Instant::now()) {
+        if matches!(self, SendingTurn::Held { is_used: true, .. })
+            || matches!(self, SendingTurn::Pausing { until, .. } if *until <= Instant::now())
+        {
             *self = SendingTurn::Free;
         }
     }
 }
 
-fn has_room_for_unknown(node: &LocalRegion) -> bool {
-    let memory = &node.host.memory;
+fn takes_turns(node: &LocalRegion) -> bool {
+    let limit_bytes: Option<usize> = node.host.memory.plan().limit_bytes;
+    limit_bytes.is_some_and(|bytes| bytes < 2 * STANDARD_BYTES)
+}
+
+/// Clients do not count, because they can be waiting for replication.
+fn has_room_for_unknown(memory: &MemoryBudget) -> bool {
     let room: usize = memory
         .available_bytes()
         .saturating_sub(UNKNOWN_SENDING_BYTES);
-    node.peers.shared_turn.borrow().strong_count() > 0 || memory.reserved_bytes(Pool::Apply) <= room
+    memory.reserved_bytes(Pool::Apply) <= room.max(HUGE_VALUE_BYTES)
+}
+
+async fn await_turn(raft: Arc<RaftNode>, index: u64) -> SendingTurn {
+    let turn: Option<ReadingTurn> = raft.reading_turn(index).await;
+    SendingTurn::Held {
+        turn,
+        is_used: false,
+        until: Instant::now() + HELD_MAX,
+    }
+}
+
+async fn await_room(raft: Arc<RaftNode>, memory: MemoryBudget, index: u64) -> SendingTurn {
+    let mut pool: Option<Reservation> = None;
+    let leads: bool = raft.group.leads();
+    let pausing = async {
+        let reserved: Reservation = memory.reserve(Pool::Apply, UNKNOWN_SENDING_BYTES).await;
+        pool.insert(reserved).recharge(0);
+        pending::<()>().await;
+    };
+    let room = async {
+        while !has_room_for_unknown(&memory) {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        () = pausing, if leads => {}
+        () = room => {}
+        // The turn comes first only on a follower, or if a write waits for votes or disk space.
+        held = await_turn(raft, index) => return held,
+    }
+    pool.map_or(SendingTurn::Free, |pool| SendingTurn::Pausing {
+        _pool: pool,
+        until: Instant::now() + HELD_MAX,
+    })
 }

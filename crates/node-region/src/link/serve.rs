@@ -24,7 +24,7 @@ use atoll_replication::source::{Source, SourceLimits};
 use atoll_store::{Arrival, StoreError};
 
 use super::handover::Position;
-use super::sending_turn::{SendingTurn, loading_bytes};
+use super::sending_turn::SendingTurn;
 use super::throttle::Throttle;
 use super::unsent::Unsent;
 use crate::member_view::visitors::{OpenTo, Visitor};
@@ -411,6 +411,7 @@ impl RegionLog<'_> {
     /// Reads from disk, one link at a time. `first` is the arrival index of the first entry, or 0 if unknown.
     fn load<T>(&self, first: u64, read: impl FnOnce() -> T) -> T {
         let node = self.node;
+        let bytes: usize = self.sending_turn.borrow().loading_bytes(node, first);
         node.host.surroundings.work.run_here(|| {
             self.turn.get_or_init(move || {
                 let turn = node
@@ -418,7 +419,6 @@ impl RegionLog<'_> {
                     .log_turn
                     .lock()
                     .unwrap_or_else(PoisonError::into_inner);
-                let bytes: usize = loading_bytes(node, first);
                 (node.host.memory.charge(Pool::Replication, bytes), turn)
             });
             read()

@@ -29,51 +29,47 @@ async fn entries_of_unknown_size_wait_neither_for_clients_nor_for_other_links() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn links_share_one_turn_between_large_writes_for_as_long_as_they_waited() {
+async fn links_share_one_pause_between_large_writes_despite_slow_clients() {
     let node = small_leader().await;
     let memory = &node.host.memory;
-    for waited in [HELD_MAX / 4, HELD_MAX * 2] {
-        let (mut first, mut second) = (SendingTurn::default(), SendingTurn::default());
-        let write = memory.reserve_replicated(135 * MIB).await;
-        assert!(!may_load_unknown(&mut first, &node));
-        assert!(!may_load_unknown(&mut second, &node));
-        let mut next_write = Box::pin(memory.reserve_replicated(135 * MIB));
+    let (mut first, mut second) = (SendingTurn::default(), SendingTurn::default());
+    let write = memory.reserve_replicated(135 * MIB).await;
+    let clients = memory.charge(Pool::Clients, 100 * MIB);
+    assert!(!may_load_unknown(&mut first, &node));
+    assert!(!may_load_unknown(&mut second, &node));
+    let mut next_write = Box::pin(memory.reserve_replicated(135 * MIB));
+    assert!(next_write.as_mut().now_or_never().is_none());
+    drop(write);
+
+    let began = Instant::now();
+    first.changed().await;
+    second.changed().await;
+    assert!(began.elapsed() < 2 * POLL_INTERVAL);
+    drop(clients);
+    for link in [&mut first, &mut second] {
+        assert!(may_load_unknown(link, &node));
+        link.release();
         assert!(next_write.as_mut().now_or_never().is_none());
-        tokio::time::advance(waited).await;
-        drop(write);
-
-        first.changed().await;
-        assert!(second.changed().now_or_never().is_some());
-        for _ in 0..2 {
-            assert!(may_load_unknown(&mut first, &node));
-            assert!(may_load_unknown(&mut second, &node));
-            first.release();
-            second.release();
-            assert!(next_write.as_mut().now_or_never().is_none());
-        }
-        assert!(!SendingTurn::default().take(&node, 1, true, || false));
-
-        tokio::time::advance(waited.min(HELD_MAX)).await;
-        first.release();
-        let _write = next_write.now_or_never().unwrap();
-        assert!(!may_load_unknown(&mut second, &node));
+        assert_eq!(memory.reserved_bytes(Pool::Apply), 0);
     }
+
+    tokio::time::advance(HELD_MAX).await;
+    first.release();
+    let _write = next_write.now_or_never().unwrap();
+    assert!(!may_load_unknown(&mut second, &node));
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_a_huge_entry_stays_in_the_queue_once_memory_is_free() {
+async fn a_link_overtakes_a_write_that_waits_for_votes() {
     let node = small_leader().await;
-    let memory = &node.host.memory;
-    for is_huge in [false, true] {
-        let mut link = SendingTurn::default();
-        let mut write = memory.reserve_replicated(135 * MIB).await;
-        assert!(!link.take(&node, 1, is_huge, || false));
-        write.recharge(20 * MIB);
-        assert!(may_load_unknown(&mut link, &node));
-        assert_eq!(matches!(link, SendingTurn::Requested { .. }), is_huge);
-        drop(write);
-        assert!(link.take(&node, 1, is_huge, || false));
-        link.release();
-        assert_eq!(memory.reserved_bytes(Pool::Apply), 0);
-    }
+    let (memory, mut link) = (&node.host.memory, SendingTurn::default());
+    let _write = memory.reserve(Pool::Apply, 135 * MIB).await;
+    assert!(!may_load_unknown(&mut link, &node));
+    let _votes = memory.awaiting_votes();
+    tokio::time::timeout(HELD_MAX, link.changed())
+        .await
+        .unwrap();
+    assert!(may_load_unknown(&mut link, &node));
+    link.release();
+    assert_eq!(memory.reserved_bytes(Pool::Apply), 135 * MIB);
 }
