@@ -23,7 +23,7 @@ use atoll_replication::mux::{Input, Receiver, Sender};
 use atoll_store::engine::HUGE_VALUE_BYTES;
 use atoll_store::{Command, Request};
 
-use super::sending_turn::loading_bytes;
+use super::sending_turn::SendingTurn;
 use super::serve::serve;
 use crate::fixture::{Fixture, PEER};
 use crate::node::LocalRegion;
@@ -160,6 +160,6 @@ async fn after_a_restart_an_entry_of_unknown_size_is_charged_as_the_largest() {
     let small: u64 = write_entry(&eu, 1, 10).await;
 
     let node = LocalRegion::new(eu.host, eu.raft).unwrap();
-    assert_eq!(loading_bytes(&node, unknown), 96 * MIB);
-    assert_eq!(loading_bytes(&node, small), 0);
+    assert_eq!(SendingTurn::Free.loading_bytes(&node, unknown), 96 * MIB);
+    assert_eq!(SendingTurn::Free.loading_bytes(&node, small), 0);
 }
