@@ -15,7 +15,7 @@ use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use self::process::Process;
-pub use self::process::own_resident_bytes;
+pub use self::process::{own_resident_bytes, workers_resident_bytes};
 
 /// A worker that holds more memory after a job is not reused.
 pub const IDLE_BYTES_MAX: usize = 32 << 20;

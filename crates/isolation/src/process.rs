@@ -8,7 +8,7 @@ use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
-use std::sync::OnceLock;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::{Duration, SystemTime};
 
 use crate::supervision::CHECK_INTERVAL;
@@ -28,7 +28,7 @@ pub(crate) struct Process {
     child: Child,
     pub(crate) socket: UnixStream,
     /// `None` on a system without `/proc`.
-    status: Option<File>,
+    status: Option<Arc<File>>,
 }
 
 impl Process {
@@ -52,7 +52,7 @@ impl Process {
             // Signals from the terminal are meant for the parent.
             .process_group(0)
             .spawn()?;
-        let status = File::open(format!("/proc/{}/status", child.id())).ok();
+        let status: Option<Arc<File>> = track(&child);
         Ok(Process {
             child,
             socket,
@@ -66,7 +66,7 @@ impl Process {
 
     /// Excludes the executable's pages, which the parent shares.
     pub(crate) fn resident_bytes(&self) -> Option<usize> {
-        private_bytes(self.status.as_ref()?)
+        private_bytes(self.status.as_deref()?)
     }
 
     pub(crate) fn cpu_time(&self) -> Option<Duration> {
@@ -85,6 +85,27 @@ impl Drop for Process {
 #[must_use]
 pub fn own_resident_bytes() -> Option<usize> {
     private_bytes(&File::open("/proc/self/status").ok()?)
+}
+
+/// The private memory of all running and idle workers. 0 on a system without `/proc`.
+#[must_use]
+pub fn workers_resident_bytes() -> usize {
+    let files: Vec<Arc<File>> = status_files().iter().filter_map(Weak::upgrade).collect();
+    files.iter().filter_map(|file| private_bytes(file)).sum()
+}
+
+/// Opens a worker's status file. The worker counts towards [`workers_resident_bytes`] while the file is open.
+fn track(child: &Child) -> Option<Arc<File>> {
+    let status = Arc::new(File::open(format!("/proc/{}/status", child.id())).ok()?);
+    let mut files = status_files();
+    files.retain(|file| file.strong_count() > 0);
+    files.push(Arc::downgrade(&status));
+    Some(status)
+}
+
+fn status_files() -> MutexGuard<'static, Vec<Weak<File>>> {
+    static FILES: Mutex<Vec<Weak<File>>> = Mutex::new(Vec::new());
+    FILES.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 pub(crate) fn thread_cpu_time() -> Option<Duration> {
@@ -129,4 +150,34 @@ fn executable_on_disk() -> Option<(PathBuf, SystemTime)> {
     let path = std::env::current_exe().ok()?;
     let modified = fs::metadata(&path).ok()?.modified().ok()?;
     Some((path, modified))
+}
+
+#[cfg(test)]
+#[cfg(target_os = "linux")]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
+    use std::io::Read as _;
+
+    use super::*;
+
+    #[test]
+    fn the_memory_of_a_worker_counts_until_the_worker_ends() {
+        let mut child = Command::new("sh")
+            .args(["-c", "text=$(printf %4000000s x); echo; read -r line"])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
+        let _status = track(&child);
+        child
+            .stdout
+            .take()
+            .unwrap()
+            .read_exact(&mut [0_u8])
+            .unwrap();
+        let running_bytes: usize = workers_resident_bytes();
+        child.wait().unwrap();
+        assert!(running_bytes > 2 << 20);
+        assert_eq!(workers_resident_bytes(), 0);
+    }
 }

@@ -12,6 +12,7 @@ pub mod probe;
 mod serving;
 mod start;
 
+pub use atoll_isolation::workers_resident_bytes;
 pub use atoll_node_data::split;
 pub use atoll_node_data::yjs::parts as text_parts;
 pub use atoll_node_host::{config, limits, sizing, surroundings, telemetry};
