@@ -87,7 +87,8 @@ impl SendingTurn {
             self.changed().now_or_never();
         }
         if let SendingTurn::Held { turn, is_used, .. } = self {
-            *is_used = true;
+            // Overtaking a write takes too long to repeat it for each small batch.
+            *is_used |= is_huge || !node.raft.group.leads();
             // There are no turns while a write waits for disk space.
             return turn.is_some() || may_send();
         }
@@ -118,10 +119,10 @@ impl SendingTurn {
         };
     }
 
-    /// Releases a turn that has served its purpose, or a pause that has expired.
+    /// Releases a turn or pause that has served its purpose or has expired.
     pub(super) fn release(&mut self) {
         if matches!(self, SendingTurn::Held { is_used: true, .. })
-            || matches!(self, SendingTurn::Pausing { until, .. } if *until <= Instant::now())
+            || matches!(self, SendingTurn::Held { until, .. } | SendingTurn::Pausing { until, .. } if *until <= Instant::now())
         {
             *self = SendingTurn::Free;
         }

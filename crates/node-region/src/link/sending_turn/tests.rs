@@ -69,7 +69,11 @@ async fn a_link_overtakes_a_write_that_waits_for_votes() {
     tokio::time::timeout(HELD_MAX, link.changed())
         .await
         .unwrap();
-    assert!(may_load_unknown(&mut link, &node));
+    for _ in 0..2 {
+        assert!(may_load_unknown(&mut link, &node));
+        link.release();
+    }
+    tokio::time::advance(HELD_MAX).await;
     link.release();
     assert_eq!(memory.reserved_bytes(Pool::Apply), 135 * MIB);
 }
