@@ -38,13 +38,12 @@ pub(crate) fn purge_near_limit(limit_bytes: u64) -> std::io::Result<()> {
     builder.spawn(watch).map(drop)
 }
 
-/// Anonymous resident memory of the node and its workers. A result above `expected_bytes` includes no pages that the node has freed.
+/// Anonymous resident memory. A result above `expected_bytes` includes no freed pages.
 pub(crate) fn held_bytes(expected_bytes: usize) -> Option<usize> {
-    let workers: u64 = atoll_node::workers_resident_bytes() as u64;
-    let mut bytes: u64 = anonymous_bytes()? + workers;
+    let mut bytes: u64 = anonymous_bytes()?;
     if bytes > expected_bytes as u64 {
         Work::Threads.run_here(purge).ok()?;
-        bytes = anonymous_bytes()? + workers;
+        bytes = anonymous_bytes()?;
     }
     usize::try_from(bytes).ok()
 }

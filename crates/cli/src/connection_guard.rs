@@ -1,4 +1,4 @@
-//! Closes client connections before their buffers get the node killed.
+//! Ends idle workers, and then closes client connections, before their unreserved memory gets the node killed.
 //!
 //! Each connection or HTTP/2 request holds up to 64 KiB without a reservation. A leader measures that memory before it admits a large write,
 //! but a committed write cannot be rejected, and more clients can connect while it is applied.
@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use std::{fs, io, thread};
 
-use atoll_node::Node;
+use atoll_node::{Node, Running, workers_resident_bytes};
 
 use crate::allocator::{self, CHECK_INTERVAL, RELAXED_INTERVAL};
 
@@ -19,24 +19,27 @@ const CLIENTS_MIN: usize = 128;
 const HEADROOM_PER_CLIENT: usize = 32 << 10;
 
 /// Watches until the process ends. A thread does so, because a large request can occupy every worker.
-pub(crate) fn start(limit_bytes: usize, node: &Node) -> io::Result<()> {
+pub(crate) fn start(limit_bytes: usize, running: &Running) -> io::Result<()> {
+    let node: &Node = running.node();
+    let end_idle_workers: Box<dyn Fn() + Send> = running.worker_trimmer();
     let (memory, metrics) = (node.host().memory.clone(), Arc::clone(&node.host().metrics));
     let watch = move || {
         let mut sockets = Sockets::default();
         // The lowest memory since connections were last closed.
         let mut kept_bytes: usize = 0;
         loop {
-            let bytes: usize = allocator::held_bytes(usize::MAX).unwrap_or_default();
+            let bytes: usize = total_bytes(usize::MAX);
             kept_bytes = kept_bytes.min(bytes);
             // Counting sockets and returning freed pages are expensive, so they come last.
             if bytes > limit_bytes / 8 * 7 {
+                end_idle_workers();
                 let clients: usize = sockets.count().max(metrics.active().count() - 1);
                 let threshold: usize = threshold_bytes(limit_bytes, clients, kept_bytes);
-                if allocator::held_bytes(threshold).is_some_and(|held| held > threshold) {
+                if total_bytes(threshold) > threshold {
                     tracing::warn!(clients, "closing connections near the memory limit");
                     memory.disconnect_clients();
                     thread::sleep(CLOSING_PAUSE);
-                    kept_bytes = allocator::held_bytes(0).unwrap_or_default();
+                    kept_bytes = total_bytes(0);
                     sockets = Sockets::default();
                 }
             }
@@ -50,6 +53,12 @@ pub(crate) fn start(limit_bytes: usize, node: &Node) -> io::Result<()> {
     };
     let builder = thread::Builder::new().name("atoll-guard".into());
     builder.spawn(watch).map(drop)
+}
+
+/// Like [`allocator::held_bytes`], with the worker processes, which share the node's limit.
+fn total_bytes(expected_bytes: usize) -> usize {
+    let workers: usize = workers_resident_bytes();
+    workers + allocator::held_bytes(expected_bytes.saturating_sub(workers)).unwrap_or_default()
 }
 
 /// The memory above which connections are closed. If the last closing freed little, reconnected clients are tolerated for longer.

@@ -93,6 +93,17 @@ impl Data {
         worker.ok_or(DataError::FunctionsBusy)
     }
 
+    /// Returns a blocking function that ends all idle workers, and does not keep the node alive.
+    #[must_use]
+    pub fn worker_trimmer(&self) -> Box<dyn Fn() + Send> {
+        let processes = Arc::downgrade(&self.0.workers.processes);
+        Box::new(move || {
+            if let Some(processes) = processes.upgrade() {
+                processes.trim(Duration::ZERO);
+            }
+        })
+    }
+
     /// Precedes the read of a text for [`Data::render_text`], so that waiting requests hold no texts in memory.
     pub async fn turn_to_render(&self) -> Result<SemaphorePermit<'_>, DataError> {
         let turn = tokio::time::timeout(memory::WAIT, self.0.workers.renders.acquire()).await;

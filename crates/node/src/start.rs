@@ -109,6 +109,12 @@ impl Running {
         &self.node
     }
 
+    /// Returns a blocking function that ends all idle worker processes.
+    #[must_use]
+    pub fn worker_trimmer(&self) -> Box<dyn Fn() + Send> {
+        self.data.worker_trimmer()
+    }
+
     /// Whether only what was granted may be done.
     #[must_use]
     pub fn is_closed(&self) -> bool {

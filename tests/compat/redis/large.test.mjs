@@ -1,6 +1,7 @@
 // Commands that exceed a node's memory, or the space in a slot's path.
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { readdirSync, readFileSync } from "node:fs";
 import { connect as connectHttp2 } from "node:http2";
 import { connect } from "node:net";
 import { test } from "node:test";
@@ -85,7 +86,20 @@ test("a short write gets the memory that its stored data needs, or an error that
   assert.equal(await redis("get runs"), "1");
 });
 
-test("unfinished small requests lose their connections before they exhaust the memory", { skip: process.platform !== "linux" }, async (t) => {
+/** The number of worker processes of a store's nodes. A worker's last argument is its parent's process id. */
+function workersOf(store) {
+  const argumentsOf = (pid) => {
+    try {
+      return readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0").slice(0, -1);
+    } catch {
+      return [];
+    }
+  };
+  const workers = readdirSync("/proc").map(argumentsOf).filter(([name]) => name === "atoll-worker");
+  return workers.filter((words) => argumentsOf(words.at(-1)).some((word) => word.includes(store.directory))).length;
+}
+
+test("idle workers and the connections of unfinished small requests end before they exhaust the memory", { skip: process.platform !== "linux" }, async (t) => {
   process.env.ATOLL_MEMORY_LIMIT = "160Mi";
   const store = await nodes().finally(() => delete process.env.ATOLL_MEMORY_LIMIT);
   t.after(() => store.stop());
@@ -103,12 +117,15 @@ test("unfinished small requests lose their connections before they exhaust the m
   };
   for (const { open, count } of [{ open: overRedis, count: 3000 }, { open: overHttp2, count: 30 }]) {
     const [before, clients] = [warnings(), /** @type {any[]} */ ([])];
+    const scripts = await store.client();
+    await until("a worker is idle", async () => (await scripts("eval", "return 1", 0)) === 1 && workersOf(store) === 1);
     try {
       while (clients.length < count && warnings() === before) {
         clients.push(open().on("error", () => {}));
         await once(clients.at(-1), "connect").catch(() => {});
       }
       await until("the node closes connections", () => warnings() > before && clients[0].destroyed);
+      assert.equal(workersOf(store), 0);
     } finally {
       for (const client of clients) client.destroy();
     }

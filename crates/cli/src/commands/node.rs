@@ -64,7 +64,7 @@ impl NodeCommand {
             }
         };
         if let Some(limit_bytes) = plan.limit_bytes {
-            connection_guard::start(limit_bytes, running.node())?;
+            connection_guard::start(limit_bytes, &running)?;
         }
         output::note(&format!(
             "{region} answers on {scheme}://{}",
