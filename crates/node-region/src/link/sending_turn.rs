@@ -69,14 +69,16 @@ impl SendingTurn {
         may_send: impl FnOnce() -> bool,
     ) -> bool {
         let has_room = || !is_huge && has_room_for_unknown(&node.host.memory);
+        // On a follower, only the turn keeps large Raft messages out.
+        let wants_turn: bool = is_huge || !node.raft.group.leads();
         let must_request: bool = match self {
-            SendingTurn::Free => !has_room(),
+            SendingTurn::Free => wants_turn || !has_room(),
             SendingTurn::Requested { is_huge: false, .. } | SendingTurn::Pausing { .. } => is_huge,
             SendingTurn::Requested { .. } | SendingTurn::Held { .. } => false,
         };
         if must_request {
             let raft = Arc::clone(&node.raft);
-            let next: BoxFuture<'static, SendingTurn> = if is_huge {
+            let next: BoxFuture<'static, SendingTurn> = if wants_turn {
                 Box::pin(await_turn(raft, index))
             } else {
                 Box::pin(await_room(raft, node.host.memory.clone(), index))
@@ -88,7 +90,7 @@ impl SendingTurn {
         }
         if let SendingTurn::Held { turn, is_used, .. } = self {
             // Overtaking a write takes too long to repeat it for each small batch.
-            *is_used |= is_huge || !node.raft.group.leads();
+            *is_used |= wants_turn;
             // There are no turns while a write waits for disk space.
             return turn.is_some() || may_send();
         }
@@ -100,11 +102,18 @@ impl SendingTurn {
         let large = &node.raft.published.large;
         let known: usize = large.at(index).map_or(0, Header::sending_bytes);
         let is_reserved: bool = matches!(self, SendingTurn::Held { turn: Some(_), .. });
-        if large.is_unknown(index) && takes_turns(node) && !is_reserved {
+        if is_guarded_unknown(node, index) && !is_reserved {
             known.max(UNKNOWN_SENDING_BYTES)
         } else {
             known
         }
+    }
+
+    /// Whether large work has begun since [`SendingTurn::permits`]. Check after charging, because later work waits for that charge.
+    pub(super) fn has_lost_room(&self, node: &LocalRegion, index: u64) -> bool {
+        is_guarded_unknown(node, index)
+            && !matches!(self, SendingTurn::Held { .. })
+            && !has_room_for_unknown(&node.host.memory)
     }
 
     /// Waits until there is room, or the turn is granted or has expired. Must be polled whenever the link waits. Cancel-safe.
@@ -134,6 +143,10 @@ fn takes_turns(node: &LocalRegion) -> bool {
     limit_bytes.is_some_and(|bytes| bytes < 2 * STANDARD_BYTES)
 }
 
+fn is_guarded_unknown(node: &LocalRegion, index: u64) -> bool {
+    takes_turns(node) && node.raft.published.large.is_unknown(index)
+}
+
 /// Clients do not count, because they can be waiting for replication.
 fn has_room_for_unknown(memory: &MemoryBudget) -> bool {
     let room: usize = memory
@@ -153,7 +166,6 @@ async fn await_turn(raft: Arc<RaftNode>, index: u64) -> SendingTurn {
 
 async fn await_room(raft: Arc<RaftNode>, memory: MemoryBudget, index: u64) -> SendingTurn {
     let mut pool: Option<Reservation> = None;
-    let leads: bool = raft.group.leads();
     let pausing = async {
         let reserved: Reservation = memory.reserve(Pool::Apply, UNKNOWN_SENDING_BYTES).await;
         pool.insert(reserved).recharge(0);
@@ -166,9 +178,9 @@ async fn await_room(raft: Arc<RaftNode>, memory: MemoryBudget, index: u64) -> Se
     };
     tokio::select! {
         biased;
-        () = pausing, if leads => {}
+        () = pausing => {}
         () = room => {}
-        // The turn comes first only on a follower, or if a write waits for votes or disk space.
+        // The turn comes first only if a write waits for votes or disk space.
         held = await_turn(raft, index) => return held,
     }
     pool.map_or(SendingTurn::Free, |pool| SendingTurn::Pausing {

@@ -409,7 +409,8 @@ struct RegionLog<'a> {
 
 impl RegionLog<'_> {
     /// Reads from disk, one link at a time. `first` is the arrival index of the first entry, or 0 if unknown.
-    fn load<T>(&self, first: u64, read: impl FnOnce() -> T) -> T {
+    /// `None` if large work took the memory during the wait for other links.
+    fn load<T>(&self, first: u64, read: impl FnOnce() -> T) -> Option<T> {
         let node = self.node;
         let bytes: usize = self.sending_turn.borrow().loading_bytes(node, first);
         node.host.surroundings.work.run_here(|| {
@@ -421,7 +422,8 @@ impl RegionLog<'_> {
                     .unwrap_or_else(PoisonError::into_inner);
                 (node.host.memory.charge(Pool::Replication, bytes), turn)
             });
-            read()
+            let is_late: bool = self.sending_turn.borrow().has_lost_room(node, first);
+            (!is_late).then(read)
         })
     }
 }
@@ -498,7 +500,8 @@ impl Log for RegionLog<'_> {
                     let has_next: bool = arrival.index + 1 < stop;
                     show(arrival) && has_next
                 };
-                self.load(from, || self.node.raft.log.read(from, &mut show_until_stop))?;
+                self.load(from, || self.node.raft.log.read(from, &mut show_until_stop))
+                    .transpose()?;
             }
         }
         Ok(next)
@@ -526,7 +529,9 @@ impl Log for RegionLog<'_> {
             // The target asks again.
             return Ok(None);
         }
-        let arrival = self.load(index, || self.node.raft.log.entry(dot))?;
+        let arrival = self
+            .load(index, || self.node.raft.log.entry(dot))
+            .unwrap_or(Ok(None))?;
         let arrival = arrival.filter(|arrival| arrival.index <= self.last);
         Ok(arrival.map(|arrival| arrival.frame))
     }

@@ -162,4 +162,8 @@ async fn after_a_restart_an_entry_of_unknown_size_is_charged_as_the_largest() {
     let node = LocalRegion::new(eu.host, eu.raft).unwrap();
     assert_eq!(SendingTurn::Free.loading_bytes(&node, unknown), 96 * MIB);
     assert_eq!(SendingTurn::Free.loading_bytes(&node, small), 0);
+    assert!(!SendingTurn::Free.has_lost_room(&node, unknown));
+    let _write = node.host.memory.charge(Pool::Apply, 135 * MIB);
+    assert!(SendingTurn::Free.has_lost_room(&node, unknown));
+    assert!(!SendingTurn::Free.has_lost_room(&node, small));
 }
