@@ -94,7 +94,7 @@ impl SendingTurn {
             // There are no turns while a write waits for disk space.
             return turn.is_some() || may_send();
         }
-        has_room()
+        matches!(self, SendingTurn::Free) || has_room()
     }
 
     /// The memory to charge while the link loads entries from an arrival index.
