@@ -255,7 +255,7 @@ impl Changes {
 
     async fn read(&self, feed: Feed) -> Result<(Feed, Chunk), DataError> {
         let data = &self.data;
-        if let Some(read) = feed.read_recent(data.node()) {
+        if let Some(read) = feed.read_recent(data.node(), &data.0.record_loads) {
             data.check_whole()?;
             return Ok(read?);
         }

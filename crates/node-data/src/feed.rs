@@ -16,7 +16,7 @@ use atoll_core::{
 use atoll_node_access::Standing;
 use atoll_node_region::node::LocalRegion;
 use atoll_store::detach::Detach as _;
-use atoll_store::engine::{Budgeted, Read};
+use atoll_store::engine::Read;
 use atoll_store::listing::{Listed, Selection};
 use atoll_store::records::retained;
 use atoll_store::{Arrival, Catalog, StoreError, kinds, listing, log, query};
@@ -234,6 +234,7 @@ impl Feed {
     pub(crate) fn read_recent(
         &self,
         node: &LocalRegion,
+        loads: &crate::record_loads::RecordLoads,
     ) -> Option<Result<(Feed, Chunk), StoreError>> {
         let arrivals = node.raft().published.tail(self.next?, RECENT_BYTES)?;
         if arrivals
@@ -255,12 +256,13 @@ impl Feed {
             chunk.is_last = feed.take(state, arrivals, &mut chunk)?;
             Ok(Some(feed.end_chunk(chunk)))
         };
-        Budgeted::attempt(
-            &**node.engine(),
-            node.host().surroundings.work.deadline(),
-            read,
-        )?
-        .transpose()
+        loads
+            .attempt(
+                &**node.engine(),
+                node.host().surroundings.work.deadline(),
+                read,
+            )?
+            .transpose()
     }
 
     fn begin_chunk(&mut self, node: &LocalRegion) -> Chunk {

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | [`access`] | for whom it acts: every read and write is checked against their rights |
 //! | [`read`] | one key, or several, as they are at one instant |
-//! | [`metered`] | reserves memory for long reads; [`allowance`] does so for writes in apply; [`log_gates`] limits loads of log entries |
+//! | [`metered`] | reserves memory for long reads; [`allowance`] does so for writes in apply; [`log_gates`] and [`record_loads`] limit loads of unknown size |
 //! | [`list`] | keys in order |
 //! | [`revisions`] | CouchDB's databases; [`batch`] writes many revisions |
 //! | [`texts`] | what Yjs shares; [`yjs`] reads its updates |
@@ -67,6 +67,7 @@ mod new_conflicts;
 mod process;
 mod query_plan;
 mod read;
+mod record_loads;
 pub mod requeue;
 mod resolved;
 pub mod restore;
@@ -89,7 +90,7 @@ use tokio::sync::Semaphore;
 
 use atoll_core::view::Lens;
 use atoll_core::{CollectionName, VersionVector};
-use atoll_store::engine::{Budgeted, Read};
+use atoll_store::engine::Read;
 use atoll_store::{Catalog, StoreError};
 
 pub use self::access::{SESSION_LASTS, UserChange};
@@ -145,7 +146,8 @@ pub struct Data(Arc<Shared>, Actor);
 
 struct Shared {
     node: Arc<LocalRegion>,
-    reads: Semaphore,
+    reads: Arc<Semaphore>,
+    record_loads: Arc<record_loads::RecordLoads>,
     log_gates: log_gates::LogGates,
     followers: Arc<Semaphore>,
     read_index: Rounds<Result<u64, CallError>>,
@@ -173,8 +175,9 @@ impl Data {
                 node.raft().region_nodes.clone(),
                 node.raft().identity.clone(),
             ),
+            record_loads: Arc::new(record_loads::RecordLoads::new(node.host().memory.clone())),
             node,
-            reads: Semaphore::new(reads.clamp(READS_MIN, READS_MAX)),
+            reads: Arc::new(Semaphore::new(reads.clamp(READS_MIN, READS_MAX))),
             log_gates: log_gates::LogGates::new(read_bytes),
             followers: Arc::new(Semaphore::new(FOLLOWERS_MAX)),
             read_index: Rounds::default(),
@@ -237,8 +240,12 @@ impl Data {
     ) -> Result<(T, VersionVector), DataError> {
         let deadline = self.work().deadline();
         if items <= FEW_ITEMS
-            && let (Some(found), vector) =
-                self.snapshot(|all| Budgeted::attempt(all, deadline, &read).transpose())?
+            && let (Some(found), vector) = self.snapshot(|all| {
+                self.0
+                    .record_loads
+                    .attempt(all, deadline, &read)
+                    .transpose()
+            })?
         {
             return Ok((show(found)?, vector));
         }
@@ -270,9 +277,13 @@ impl Data {
         &self,
         read: impl FnOnce(&Data) -> Result<T, DataError> + Send + 'static,
     ) -> Result<T, DataError> {
-        let _turn = self.0.reads.acquire().await;
+        let turn = Arc::clone(&self.0.reads).acquire_owned().await;
         let data = self.clone();
-        let run = self.work().run(move || read(&data));
+        let run = self.work().run(move || {
+            // The read continues if its client disconnects.
+            let _turn = turn;
+            read(&data)
+        });
         run.await.unwrap_or_else(|error| {
             tracing::error!(%error, "read was interrupted");
             Err(DataError::EndedEarly)

@@ -18,6 +18,7 @@ use atoll_store::{StoreError, footprint};
 
 use super::allowance::with_sufficient_limit;
 use super::log_gates::LogGate;
+use super::record_loads::{Load, RecordLoads};
 use super::{Data, DataError};
 
 /// Reservations grow in these steps. The first step is free, because the number of concurrent reads bounds it.
@@ -71,6 +72,7 @@ impl Data {
             retains,
             may_borrow,
             self.0.log_gates.assign(),
+            Arc::clone(&self.0.record_loads),
         )
     }
 
@@ -197,6 +199,7 @@ pub(crate) struct Meter {
     plan: Plan,
     usage: Mutex<Usage>,
     log_gate: LogGate,
+    loads: Arc<RecordLoads>,
 }
 
 struct Usage {
@@ -251,6 +254,7 @@ impl Meter {
         retains: Retains,
         may_borrow: bool,
         log_gate: LogGate,
+        loads: Arc<RecordLoads>,
     ) -> Meter {
         let usage = Mutex::new(Usage {
             reservation,
@@ -266,6 +270,7 @@ impl Meter {
             plan: *plan,
             usage,
             log_gate,
+            loads,
         }
     }
 
@@ -317,9 +322,40 @@ impl Meter {
         }
     }
 
-    fn charge_value(&self, value: Option<Bytes>) -> Result<Option<Bytes>, EngineError> {
-        let bytes = cost(&[], value.as_deref().unwrap_or_default());
-        self.charge(bytes, bytes).map(|()| value)
+    fn load_value(
+        &self,
+        family: Family,
+        get: impl FnOnce() -> Result<Option<Bytes>, EngineError>,
+    ) -> Result<Option<Bytes>, EngineError> {
+        self.log_gate.pass(family, || {
+            let _load: Load<'_> = self.loads.begin();
+            let value: Option<Bytes> = get()?;
+            let bytes: usize = cost(&[], value.as_deref().unwrap_or_default());
+            self.charge(bytes, bytes).map(|()| value)
+        })
+    }
+
+    /// Runs `scan`, and visits each record that `charge` accepts. `visit` may load other records.
+    fn load_each(
+        &self,
+        family: Family,
+        scan: impl FnOnce(&mut Visit<'_>) -> Result<(), EngineError>,
+        mut charge: impl FnMut(&[u8], &[u8]) -> Result<(), EngineError>,
+        visit: &mut Visit<'_>,
+    ) -> Result<(), EngineError> {
+        self.log_gate.pass(family, || {
+            let mut load: Option<Load<'_>> = Some(self.loads.begin());
+            scan(&mut |key: &[u8], value: &[u8]| {
+                if charge(key, value).is_err() {
+                    return ControlFlow::Break(());
+                }
+                drop(load.take());
+                visit(key, value)?;
+                load = Some(self.loads.begin());
+                ControlFlow::Continue(())
+            })
+        })?;
+        self.charge(0, 0)
     }
 }
 
@@ -335,13 +371,12 @@ pub(crate) struct Metered<'a>(pub(crate) &'a dyn Read, pub(crate) &'a Meter);
 
 impl Read for Metered<'_> {
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
-        let load = || self.1.charge_value(self.0.get(family, key)?);
-        self.1.log_gate.pass(family, load)
+        self.1.load_value(family, || self.0.get(family, key))
     }
 
     fn get_uncached(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
-        let load = || self.1.charge_value(self.0.get_uncached(family, key)?);
-        self.1.log_gate.pass(family, load)
+        self.1
+            .load_value(family, || self.0.get_uncached(family, key))
     }
 
     fn reserve_memory(&self, bytes: usize) -> Result<(), EngineError> {
@@ -394,17 +429,13 @@ impl Read for Metered<'_> {
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
         let mut current_bytes = 0;
-        let mut charging = |key: &[u8], value: &[u8]| {
+        let charge = |key: &[u8], value: &[u8]| {
             let bytes = self.1.scan_cost(key, value);
             current_bytes += bytes;
-            match self.1.charge(bytes, current_bytes) {
-                Ok(()) => visit(key, value),
-                Err(_) => ControlFlow::Break(()),
-            }
+            self.1.charge(bytes, current_bytes)
         };
-        let load = || self.0.scan(family, from, to, direction, &mut charging);
-        self.1.log_gate.pass(family, load)?;
-        self.1.charge(0, 0)
+        let scan = |each: &mut Visit<'_>| self.0.scan(family, from, to, direction, each);
+        self.1.load_each(family, scan, charge, visit)
     }
 
     /// Such a scan streams its records, so only one of them counts at a time.
@@ -415,13 +446,9 @@ impl Read for Metered<'_> {
         to: Bound<&[u8]>,
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
-        let mut charging = |key: &[u8], value: &[u8]| match self.1.charge(0, cost(key, value)) {
-            Ok(()) => visit(key, value),
-            Err(_) => ControlFlow::Break(()),
-        };
-        let load = || self.0.scan_uncached(family, from, to, &mut charging);
-        self.1.log_gate.pass(family, load)?;
-        self.1.charge(0, 0)
+        let charge = |key: &[u8], value: &[u8]| self.1.charge(0, cost(key, value));
+        let scan = |each: &mut Visit<'_>| self.0.scan_uncached(family, from, to, each);
+        self.1.load_each(family, scan, charge, visit)
     }
 }
 
@@ -449,7 +476,29 @@ mod tests {
             retains,
             may_borrow,
             LogGate::default(),
+            Arc::new(RecordLoads::new(budget.clone())),
         )
+    }
+
+    #[test]
+    fn a_load_counts_until_its_record_is_reserved() {
+        let budget = limited(512);
+        let _write = budget.charge(Pool::Apply, 300 * MIB);
+        let meter = meter_of(&budget, Retains::Response, false);
+        let _short = meter.loads.try_begin();
+        let is_loading = || meter.loads.try_begin().is_none();
+        let value = meter.load_value(Family::State, || Ok(is_loading().then(Bytes::new)));
+        assert_eq!(value, Ok(Some(Bytes::new())));
+        let scan = |each: &mut Visit<'_>| {
+            assert!((0..2).all(|_| is_loading() && each(b"key", b"value").is_continue()));
+            Ok(())
+        };
+        let mut visit = |_: &[u8], _: &[u8]| {
+            assert!(!is_loading());
+            ControlFlow::Continue(())
+        };
+        let scanned = meter.load_each(Family::State, scan, |_, _| Ok(()), &mut visit);
+        assert!(scanned.is_ok() && !is_loading());
     }
 
     #[test]

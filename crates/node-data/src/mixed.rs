@@ -14,7 +14,7 @@ use atoll_core::types::mixed::{
     Batch, Call, Draft, Outcome, Protocol, Reply, Scope, Watched, names,
 };
 use atoll_core::{CollectionName, Dot, VersionVector};
-use atoll_store::engine::{Budgeted, Read};
+use atoll_store::engine::Read;
 use atoll_store::mixed::Space;
 use atoll_store::{StoreError, Written};
 
@@ -142,7 +142,10 @@ impl Data {
         };
         if !batch.calls.iter().any(Call::may_take_long)
             && let (Some(replies), _) = self.short_read(|read| {
-                Ok(Budgeted::attempt(read, None, |read| run(self, read, batch)))
+                Ok(self
+                    .0
+                    .record_loads
+                    .attempt(read, None, |read| run(self, read, batch)))
             })?
         {
             return replies.map_err(failed);

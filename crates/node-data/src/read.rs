@@ -148,6 +148,9 @@ impl Data {
         key: &Key,
         show: &impl Fn(&Found<'_>) -> T,
     ) -> Result<Option<T>, DataError> {
+        let Some(_load) = self.0.record_loads.try_begin() else {
+            return Ok(None);
+        };
         let (slots, vector) = self
             .short_read(|read| {
                 kinds::of(lens.spec.data_type).slots(read, lens, key, READ_AT_ONCE_BYTES)

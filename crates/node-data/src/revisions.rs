@@ -7,7 +7,7 @@ use atoll_core::revisions::keys::Name;
 use atoll_core::revisions::{Answer, Change};
 use atoll_core::{CollectionName, Key};
 use atoll_store::StoreError;
-use atoll_store::engine::{Budgeted, Read};
+use atoll_store::engine::Read;
 use atoll_store::revisions::{self, Reader, Span, Totals};
 
 use super::{Data, DataError, Retains, Write};
@@ -82,7 +82,7 @@ impl Database {
         let node = self.data.node();
         let at_once = || {
             self.data.check_whole().map(|()| {
-                Budgeted::attempt(
+                self.data.0.record_loads.attempt(
                     &*node.raft().engine,
                     node.host().surroundings.work.deadline(),
                     &read,

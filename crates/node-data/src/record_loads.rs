@@ -1,0 +1,119 @@
+//! Limits how many reads load a stored record at once, because a read learns the record's size only afterwards.
+//!
+//! The runtime's workers are no limit: while the disk is slow, each short read gets a thread of its own.
+
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
+
+use atoll_node_host::memory::MemoryBudget;
+use atoll_store::engine::{Budgeted, Read};
+
+use crate::RECORD_BYTES_MAX;
+
+/// The largest record as compressed, decompressed, cached and returned.
+const LOAD_BYTES: usize = 4 * RECORD_BYTES_MAX;
+
+/// One short and one long read may always load. Further loads need free memory for the largest record.
+pub(crate) struct RecordLoads {
+    memory: MemoryBudget,
+    short: AtomicUsize,
+    long: Mutex<()>,
+    further: AtomicUsize,
+}
+
+/// The permission to load one record.
+pub(crate) enum Load<'a> {
+    Counted(&'a AtomicUsize),
+    Queued { _turn: MutexGuard<'a, ()> },
+}
+
+impl RecordLoads {
+    pub(crate) fn new(memory: MemoryBudget) -> RecordLoads {
+        RecordLoads {
+            memory,
+            short: AtomicUsize::new(0),
+            long: Mutex::new(()),
+            further: AtomicUsize::new(0),
+        }
+    }
+
+    /// For a short read, which must become a long read on `None`.
+    pub(crate) fn try_begin(&self) -> Option<Load<'_>> {
+        Load::count(&self.short, |loads: usize| loads == 1).or_else(|| self.try_further())
+    }
+
+    /// [`Budgeted::attempt`], unless too many reads are loading records.
+    pub(crate) fn attempt<T>(
+        &self,
+        read: &dyn Read,
+        deadline: Option<Instant>,
+        work: impl FnOnce(&dyn Read) -> T,
+    ) -> Option<T> {
+        let _load: Load<'_> = self.try_begin()?;
+        Budgeted::attempt(read, deadline, work)
+    }
+
+    /// Blocks until a long read may load. Drop the result once the record is reserved, and before any other load.
+    pub(crate) fn begin(&self) -> Load<'_> {
+        self.try_further().unwrap_or_else(|| Load::Queued {
+            _turn: self.long.lock().unwrap_or_else(PoisonError::into_inner),
+        })
+    }
+
+    fn try_further(&self) -> Option<Load<'_>> {
+        Load::count(&self.further, |loads: usize| {
+            !self.memory.is_exhausted(loads * LOAD_BYTES)
+        })
+    }
+}
+
+impl<'a> Load<'a> {
+    fn count(counter: &'a AtomicUsize, permits: impl FnOnce(usize) -> bool) -> Option<Load<'a>> {
+        let loads: usize = counter.fetch_add(1, Relaxed) + 1;
+        let load = Load::Counted(counter);
+        permits(loads).then_some(load)
+    }
+}
+
+impl Drop for Load<'_> {
+    fn drop(&mut self) {
+        if let Load::Counted(counter) = self {
+            counter.fetch_sub(1, Relaxed);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use atoll_node_host::memory::{Plan, Pool};
+    use atoll_store::engine::MemoryEngine;
+
+    use super::*;
+
+    const MIB: usize = 1 << 20;
+
+    #[test]
+    fn free_memory_limits_concurrent_loads() {
+        let memory = MemoryBudget::new(Plan::new(None, Some(512 * MIB)));
+        let (loads, engine) = (RecordLoads::new(memory.clone()), MemoryEngine::new());
+        for (used_mib, permitted) in [(0, 11), (250, 3), (310, 1), (400, 1)] {
+            let _write = memory.charge(Pool::Apply, used_mib * MIB);
+            let held: Vec<_> = (0..50).filter_map(|_| loads.try_begin()).collect();
+            assert_eq!(held.len(), permitted);
+            assert_eq!(loads.attempt(&engine, None, |_| ()), None);
+            let _long = loads.begin();
+            assert!(loads.long.try_lock().is_err());
+            drop(held);
+            let has_room = loads.attempt(&engine, None, |_| loads.try_begin().is_some());
+            assert_eq!(has_room, Some(permitted > 1));
+        }
+    }
+
+    #[test]
+    fn a_node_without_a_limit_permits_all_loads() {
+        let loads = RecordLoads::new(MemoryBudget::default());
+        let held: Vec<_> = (0..1000).filter_map(|_| loads.try_begin()).collect();
+        assert_eq!(held.len(), 1000);
+    }
+}
