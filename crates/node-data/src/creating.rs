@@ -135,9 +135,12 @@ impl Data {
                 super::lens(&catalog, &intent.collection)?,
                 self.node().engine(),
             );
-            let stored = home_by(&**read, &lens, homes, Subject::Key(&intent.key))?;
-            let written = home_by(&**read, &lens, homes, Subject::Write(intent))?;
-            if let Some((from, to)) = stored.zip(written).filter(|(from, to)| from != to) {
+            let look_up = || {
+                [Subject::Key(&intent.key), Subject::Write(intent)]
+                    .map(|subject| home_by(&**read, &lens, homes, subject))
+            };
+            let [stored, written] = Box::pin(self.0.record_loads.run_when_free(look_up)).await;
+            if let Some((from, to)) = stored?.zip(written?).filter(|(from, to)| from != to) {
                 let detail = format!(
                     "the write would move key {:?} from home region {from} to {to}, and a selector or If-Match cannot be checked in \
                      two home regions; change the field that selects the home region in a write without a condition",

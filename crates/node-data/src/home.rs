@@ -41,7 +41,9 @@ impl Data {
         let (until, mut is_first, mut may_stand) = (Instant::now() + write.within, true, false);
         let route_until = until.max(Instant::now() + HOME_ROUTE_WAIT_MIN);
         loop {
-            let home = self.home_of(&write.request, std::mem::take(&mut is_first));
+            let home = self
+                .look_up_home(&write.request, std::mem::take(&mut is_first))
+                .await;
             let other = home
                 .as_ref()
                 .ok()
@@ -197,6 +199,26 @@ impl Data {
             self.reach(&vector, within).await.map_err(|_| away(&home))
         });
         try_join_all(reached).await.map(drop)
+    }
+
+    /// [`Data::home_of`] for concurrent clients. A stored field that selects the home can be large.
+    async fn look_up_home(
+        &self,
+        request: &Request,
+        is_first: bool,
+    ) -> Result<Option<RegionName>, DataError> {
+        let (catalog, me) = (self.node().catalog(), self.node().replica());
+        let reads_field: bool = request
+            .intents
+            .iter()
+            .filter_map(|intent| catalog.claims.homes(me, &intent.collection))
+            .any(|homes| matches!(homes.by, atoll_core::home::HomeBy::Field(_)));
+        let look_up = || self.home_of(request, is_first);
+        if reads_field {
+            Box::pin(self.0.record_loads.run_when_free(look_up)).await
+        } else {
+            look_up()
+        }
     }
 
     /// At first it takes every claim for stable, which spares a read; apply does not.

@@ -4,7 +4,7 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use atoll_node_host::memory::MemoryBudget;
 use atoll_store::engine::{Budgeted, Read};
@@ -13,6 +13,7 @@ use crate::RECORD_BYTES_MAX;
 
 /// The largest record as compressed, decompressed, cached and returned.
 const LOAD_BYTES: usize = 4 * RECORD_BYTES_MAX;
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// One short and one long read may always load. Further loads need free memory for the largest record.
 pub(crate) struct RecordLoads {
@@ -52,6 +53,16 @@ impl RecordLoads {
     ) -> Option<T> {
         let _load: Load<'_> = self.try_begin()?;
         Budgeted::attempt(read, deadline, work)
+    }
+
+    /// For a write's lookup, which must not queue behind long reads.
+    pub(crate) async fn run_when_free<T>(&self, look_up: impl FnOnce() -> T) -> T {
+        loop {
+            if let Some(_load) = self.try_begin() {
+                return look_up();
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
     }
 
     /// Blocks until a long read may load. Drop the result once the record is reserved, and before any other load.
@@ -108,6 +119,20 @@ mod tests {
             let has_room = loads.attempt(&engine, None, |_| loads.try_begin().is_some());
             assert_eq!(has_room, Some(permitted > 1));
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_lookup_waits_for_other_loads() {
+        let loads = RecordLoads::new(MemoryBudget::new(Plan::new(None, Some(512 * MIB))));
+        let mut held: Vec<_> = (0..50).filter_map(|_| loads.try_begin()).collect();
+        let mut lookup = std::pin::pin!(loads.run_when_free(|| loads.try_begin().is_none()));
+        assert!(
+            tokio::time::timeout(10 * POLL_INTERVAL, &mut lookup)
+                .await
+                .is_err()
+        );
+        held.pop();
+        assert!(lookup.await);
     }
 
     #[test]
