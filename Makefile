@@ -290,6 +290,7 @@ telemetry-test: build ## test every dashboard panel, alert and trace with Promet
 	@python3 e2e/telemetry/run.py "$(CARGO_TARGET_DIR)/debug/atoll" --tools "$$(scripts/telemetry.sh)" $(TELEMETRY_ARGS)
 
 memory-test: build ## send the most expensive request of every route to nodes with memory limits; CGROUP=directory MEMORY_ARGS="…"
+	@python3 e2e/memory/slow_disk.py "$(CARGO_TARGET_DIR)/debug/atoll" $(if $(CGROUP),--cgroup "$(CGROUP)")
 	@python3 e2e/memory/run.py "$(CARGO_TARGET_DIR)/debug/atoll" $(if $(CGROUP),--cgroup "$(CGROUP)") $(MEMORY_ARGS)
 
 memory-bench: binary ## run memory-test on a release build, to measure peak memory and latency under load

@@ -30,6 +30,7 @@ class Node:
         self.config = directory / f"{name}.yaml"
         self.group = parent_group / f"atoll-{os.getpid()}-{name}" if parent_group else None
         self.deaths: list[str] = []
+        self.environment: dict[str, str] = {}
 
     def start(self, program: str) -> None:
         self.program = program
@@ -43,7 +44,7 @@ class Node:
             if swap.exists():
                 swap.write_text("0")
             command = ["sh", "-c", 'echo $$ > "$0" && exec "$@"', str(self.group / "cgroup.procs"), *command]
-        environment = {} if self.group else {"ATOLL_MEMORY_LIMIT": limit}
+        environment = self.environment | ({} if self.group else {"ATOLL_MEMORY_LIMIT": limit})
         with self.config.with_suffix(".log").open("a") as log:
             # Linux shares the CPUs among sessions, as among pods. Otherwise each busy thread of another process would delay the node.
             self.process = subprocess.Popen(command, env=environment, stdout=log, stderr=log, start_new_session=True)
