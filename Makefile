@@ -293,7 +293,7 @@ memory-test: build ## send the most expensive request of every route to nodes wi
 	@python3 e2e/memory/slow_disk.py "$(CARGO_TARGET_DIR)/debug/atoll" $(if $(CGROUP),--cgroup "$(CGROUP)")
 	@python3 e2e/memory/run.py "$(CARGO_TARGET_DIR)/debug/atoll" $(if $(CGROUP),--cgroup "$(CGROUP)") $(MEMORY_ARGS)
 
-memory-bench: binary ## run memory-test on a release build, to measure peak memory and latency under load
+memory-bench: binary ## send the same requests to a release build, to measure peak memory and latency under load
 	@python3 e2e/memory/run.py "$(BINARY)" $(if $(CGROUP),--cgroup "$(CGROUP)") $(MEMORY_ARGS)
 
 # One target at a time, because each needs the whole machine. A failure does not stop the others.

@@ -277,7 +277,8 @@ impl Data {
         &self,
         read: impl FnOnce(&Data) -> Result<T, DataError> + Send + 'static,
     ) -> Result<T, DataError> {
-        let turn = Arc::clone(&self.0.reads).acquire_owned().await;
+        let stalled = self.node().raft().group.disk().stalled();
+        let turn = Box::pin(record_loads::await_turn(&self.0.reads, stalled)).await?;
         let data = self.clone();
         let run = self.work().run(move || {
             // The read continues if its client disconnects.

@@ -3,17 +3,37 @@
 //! The runtime's workers are no limit: while the disk is slow, each short read gets a thread of its own.
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use atoll_node_host::memory::MemoryBudget;
 use atoll_store::engine::{Budgeted, Read};
 
-use crate::RECORD_BYTES_MAX;
+use crate::{RECORD_BYTES_MAX, WriteError};
 
 /// The largest record as compressed, decompressed, cached and returned.
 const LOAD_BYTES: usize = 4 * RECORD_BYTES_MAX;
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// How long a request waits for loads that may never end.
+const WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// Waits for one of the `turns` of long reads. A `stalled` disk ends the wait, though not at once, because a hung sync need not block reads.
+pub(crate) async fn await_turn(
+    turns: &Arc<Semaphore>,
+    stalled: impl Future<Output = ()>,
+) -> Result<OwnedSemaphorePermit, WriteError> {
+    let expired = async {
+        stalled.await;
+        tokio::time::sleep(WAIT_MAX).await;
+    };
+    tokio::select! {
+        biased;
+        Ok(turn) = Arc::clone(turns).acquire_owned() => Ok(turn),
+        () = expired => Err(WriteError::DiskStalled),
+    }
+}
 
 /// One short and one long read may always load. Further loads need free memory for the largest record.
 pub(crate) struct RecordLoads {
@@ -56,10 +76,17 @@ impl RecordLoads {
     }
 
     /// For a write's lookup, which must not queue behind long reads.
-    pub(crate) async fn run_when_free<T>(&self, look_up: impl FnOnce() -> T) -> T {
+    pub(crate) async fn run_when_free<T>(
+        &self,
+        look_up: impl FnOnce() -> T,
+    ) -> Result<T, WriteError> {
+        let until = tokio::time::Instant::now() + WAIT_MAX;
         loop {
             if let Some(_load) = self.try_begin() {
-                return look_up();
+                return Ok(look_up());
+            }
+            if tokio::time::Instant::now() >= until {
+                return Err(WriteError::Overloaded);
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
@@ -99,6 +126,7 @@ impl Drop for Load<'_> {
 mod tests {
     use atoll_node_host::memory::{Plan, Pool};
     use atoll_store::engine::MemoryEngine;
+    use tokio::time::timeout;
 
     use super::*;
 
@@ -125,14 +153,25 @@ mod tests {
     async fn a_lookup_waits_for_other_loads() {
         let loads = RecordLoads::new(MemoryBudget::new(Plan::new(None, Some(512 * MIB))));
         let mut held: Vec<_> = (0..50).filter_map(|_| loads.try_begin()).collect();
+        assert!(matches!(
+            loads.run_when_free(|| ()).await,
+            Err(WriteError::Overloaded)
+        ));
         let mut lookup = std::pin::pin!(loads.run_when_free(|| loads.try_begin().is_none()));
-        assert!(
-            tokio::time::timeout(10 * POLL_INTERVAL, &mut lookup)
-                .await
-                .is_err()
-        );
+        assert!(timeout(10 * POLL_INTERVAL, &mut lookup).await.is_err());
         held.pop();
-        assert!(lookup.await);
+        assert!(matches!(lookup.await, Ok(true)));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_stalled_disk_ends_the_wait_for_a_turn() {
+        let turns = Arc::new(Semaphore::new(1));
+        let first = await_turn(&turns, async {}).await;
+        assert!(first.is_ok());
+        let healthy = timeout(2 * WAIT_MAX, await_turn(&turns, std::future::pending()));
+        assert!(healthy.await.is_err());
+        let stalled = timeout(2 * WAIT_MAX, await_turn(&turns, async {}));
+        assert!(matches!(stalled.await, Ok(Err(WriteError::DiskStalled))));
     }
 
     #[test]
