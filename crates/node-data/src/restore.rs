@@ -10,6 +10,7 @@ mod leading;
 mod live_state;
 mod recheck;
 pub mod restoring;
+mod retry;
 mod reverting;
 pub mod scratch;
 mod texts;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures_util::FutureExt as _;
 
 use atoll_core::extent::ENTRY_BYTES_MAX;
 use atoll_core::intent::{Action, Intent, Precondition, Rejection};
@@ -13,11 +14,11 @@ use atoll_store::texts::Reader;
 use super::large_keys::LOOKS_INCOMPLETE;
 use super::recheck::{self, ATTEMPTS_MAX, Observed, Verdict};
 use super::restoring::{Past, Restore};
+use super::retry;
 use super::reverting::Change;
 use super::writing_back::{KeyWrite, WritingBack};
 use crate::yjs::{self, footprint, updates};
 use crate::{DataError, Text};
-use atoll_node_host::memory::MemoryError;
 use atoll_node_region::backup::jobs::Failure;
 
 /// Leaves space for the rest of the log entry.
@@ -66,18 +67,7 @@ impl Restore {
         // A compaction between the read and the write fails the write's condition, so the text is read again.
         for attempt in 0..ATTEMPTS_MAX {
             let applied = self.data.node().vector();
-            let (scratch, name) = (Arc::clone(&past.scratch), text.name());
-            let began = self.newer.than.clone();
-            let read = text.read(move |now| {
-                let then = Reader::open(&**scratch.region().engine(), &name.0, &name.1)?;
-                difference(&then, now, &began)
-            });
-            let compared = match read.await {
-                Ok((Some((difference, Some(contents))), _)) => {
-                    with_update(&text, difference, contents).await
-                }
-                other => other.map(|(found, _)| found.map(|(difference, _)| difference)),
-            };
+            let compared = retry::while_busy(|| self.compare_text(past, &text).boxed()).await;
             let Difference {
                 change,
                 actions,
@@ -89,12 +79,7 @@ impl Restore {
             } = match compared {
                 Ok(None) => return Ok(()),
                 Ok(Some(difference)) => difference,
-                Err(
-                    error @ (DataError::NotMerged
-                    | DataError::FunctionsBusy
-                    | DataError::Write(_)
-                    | DataError::Memory(MemoryError::NodeTooSmall { .. })),
-                ) => {
+                Err(error) if retry::is_permanent_for_key(&error) => {
                     writing.count(collection, &key, Err(error.to_string()));
                     return Ok(());
                 }
@@ -156,6 +141,24 @@ impl Restore {
         let why = "the text changed during every attempt; repeat the restore";
         writing.count(collection, &key, Err(why.to_owned()));
         Ok(())
+    }
+
+    /// `None` if there is nothing to write.
+    async fn compare_text(
+        &self,
+        past: &Past,
+        text: &Text,
+    ) -> Result<Option<Difference>, DataError> {
+        let (scratch, name) = (Arc::clone(&past.scratch), text.name());
+        let began = self.newer.than.clone();
+        let read = text.read(move |now| {
+            let then = Reader::open(&**scratch.region().engine(), &name.0, &name.1)?;
+            difference(&then, now, &began)
+        });
+        match read.await?.0 {
+            Some((difference, Some(contents))) => with_update(text, difference, contents).await,
+            found => Ok(found.map(|(difference, _)| difference)),
+        }
     }
 }
 
