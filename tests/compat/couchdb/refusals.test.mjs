@@ -126,3 +126,15 @@ for (const [what, method, path, status, error, reason, body, headers] of TABLE) 
     assert.deepEqual(await call("GET", url), before);
   });
 }
+
+test("filters that hang in a built-in function are stopped, and free their workers", async () => {
+  const database = store.couch("eu", "built-ins");
+  await call("PUT", database);
+  const hangs = "function () { return [].flatMap.call({ length: 2 ** 52 }, String) }";
+  await call("PUT", `${database}/_design/app`, { filters: { hangs, passes: "function () { return true }" } });
+  // A node has two workers for design functions. The error is retryable, because time depends on the machine.
+  for (const { status, json } of await Promise.all([1, 2].map(() => ask("GET", `${database}/_changes?filter=app/hangs`)))) {
+    assert.deepEqual([status, json.error], [503, "service_unavailable"], json.reason);
+  }
+  assert.equal((await call("GET", `${database}/_changes?filter=app/passes`)).results.length, 1);
+});
