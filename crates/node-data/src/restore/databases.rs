@@ -138,8 +138,10 @@ impl Restore {
         // Where it exists, this writes nothing.
         if !due.is_empty() || (page.was_created && !page.is_newer && !self.request.plan) {
             let create = revisions::Change::Order(Order::Create.into());
-            database
-                .write(vec![(page.name.key().clone(), create)])
+            let changes = vec![(page.name.key().clone(), create)];
+            writing
+                .retry
+                .run(|| database.write(changes.clone()).boxed())
                 .await?;
         }
         let mut batch = Batch::new(&database);

@@ -19,6 +19,7 @@ use atoll_store::query::{self, Slots};
 
 use super::live_state;
 use super::recheck::{self, Observed, Verdict};
+use super::retry::Retry;
 use super::reverting::Newer;
 use super::writing_back::{self, KEY_BYTES, KeyWrite, Sent, TOGETHER_BYTES_MAX};
 use crate::metered::Retains;
@@ -35,11 +36,15 @@ const CHANGED_BY_CLIENT: &str = "a client changed it";
 pub(super) const LOOKS_INCOMPLETE: &str = "the key may be only partly restored; unless a client replaced it, restore it again with --mode AsOf";
 
 /// Leaves the parts in `write`, so that a key that a constraint rejects can be retried together with others.
-pub(super) async fn send(data: &Data, write: &mut KeyWrite) -> Result<Sent, Failure> {
+pub(super) async fn send(
+    data: &Data,
+    retry: &Retry,
+    write: &mut KeyWrite,
+) -> Result<Sent, Failure> {
     let bytes: usize = write.texts().map(<[u8]>::len).sum();
     let may_fit = bytes <= ENTRY_BYTES_MAX;
     if may_fit {
-        let sent = writing_back::send_first(data, write, write.intents.len()).await?;
+        let sent = writing_back::send_first(data, retry, write, write.intents.len()).await?;
         if !matches!(sent, Sent::Refused(Rejection::TooLarge(_))) {
             return Ok(sent);
         }
@@ -67,7 +72,7 @@ pub(super) async fn send(data: &Data, write: &mut KeyWrite) -> Result<Sent, Fail
         group_len(&write.intents).max(count_min)
     };
     loop {
-        match writing_back::send_first(data, write, count).await? {
+        match writing_back::send_first(data, retry, write, count).await? {
             Sent::Refused(Rejection::TooLarge(_)) if count > count_min => {
                 count = group_len(&write.intents[..count / 2]).max(count_min);
             }
@@ -75,7 +80,9 @@ pub(super) async fn send(data: &Data, write: &mut KeyWrite) -> Result<Sent, Fail
                 let rest = Box::pin(send_rest(data, write, count, session)).await;
                 return Ok(rest.unwrap_or_else(|failure| Sent::Incomplete(failure.detail)));
             }
-            sent @ (Sent::Repeated | Sent::Refused(_) | Sent::Incomplete(_)) => return Ok(sent),
+            sent @ (Sent::Repeated | Sent::Refused(_) | Sent::Busy(_) | Sent::Incomplete(_)) => {
+                return Ok(sent);
+            }
         }
     }
 }
@@ -161,6 +168,7 @@ async fn send_rest(
             Sent::Done(later) => (done, session) = (done + count, later),
             Sent::Refused(Rejection::TooLarge(_)) if count > 1 => count_max = count / 2,
             Sent::Refused(why) => return Ok(Sent::Incomplete(why.to_string())),
+            Sent::Busy(why) => return Ok(Sent::Incomplete(why.detail)),
             sent @ (Sent::Repeated | Sent::Incomplete(_)) => return Ok(sent),
         }
     }
@@ -177,7 +185,7 @@ async fn send_group(
     for attempts in 1..=recheck::ATTEMPTS_MAX {
         let mut intents = group.to_vec();
         observed.guard(&mut intents);
-        let sent = writing_back::send(data, Write::of(intents)).await?;
+        let sent = writing_back::send(data, &Retry::for_later_part(), Write::of(intents)).await?;
         if !matches!(sent, Sent::Refused(Rejection::PreconditionFailed(_))) {
             return Ok(sent);
         }

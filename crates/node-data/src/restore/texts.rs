@@ -67,7 +67,10 @@ impl Restore {
         // A compaction between the read and the write fails the write's condition, so the text is read again.
         for attempt in 0..ATTEMPTS_MAX {
             let applied = self.data.node().vector();
-            let compared = retry::while_busy(|| self.compare_text(past, &text).boxed()).await;
+            let compared = writing
+                .retry
+                .run(|| self.compare_text(past, &text).boxed())
+                .await;
             let Difference {
                 change,
                 actions,
@@ -79,8 +82,8 @@ impl Restore {
             } = match compared {
                 Ok(None) => return Ok(()),
                 Ok(Some(difference)) => difference,
-                Err(error) if retry::is_permanent_for_key(&error) => {
-                    writing.count(collection, &key, Err(error.to_string()));
+                Err(error) if retry::affects_only_key(&error) => {
+                    writing.reject(collection, &key, error.into());
                     return Ok(());
                 }
                 Err(error) => return Err(error.into()),

@@ -13,6 +13,7 @@ use atoll_core::{CollectionName, Key, Level, VersionVector};
 
 use super::large_keys;
 use super::recheck::{self, Observed, Verdict};
+use super::retry::{self, Rejections, Retry};
 use super::reverting::Change;
 use crate::{Data, DataError, Write};
 use atoll_node_host::memory::{Pool, Reservation};
@@ -48,6 +49,8 @@ pub(super) struct WritingBack {
     stale: Vec<KeyWrite>,
     waiting: Vec<(KeyWrite, Rejection)>,
     waiting_memory: Reservation,
+    pub(super) retry: Retry,
+    pub(super) rejections: Rejections,
     pub(super) restored: BTreeMap<CollectionName, Restored>,
 }
 
@@ -65,6 +68,8 @@ impl WritingBack {
             data,
             stale: Vec::new(),
             waiting: Vec::new(),
+            retry: Retry::while_busy(),
+            rejections: Rejections::default(),
             restored: restored.collect(),
         }
     }
@@ -134,7 +139,7 @@ impl WritingBack {
                 writes = self.write_together(writes, is_first).await?;
             }
             for write in writes {
-                let (write, sent) = send_key(self.data.clone(), write).await?;
+                let (write, sent) = send_key(self.data.clone(), self.retry.clone(), write).await?;
                 self.note(write, sent);
             }
         }
@@ -148,7 +153,7 @@ impl WritingBack {
         write: KeyWrite,
         rest: Vec<Intent>,
     ) -> Result<bool, Failure> {
-        let mut sent = send(&self.data, Write::of(write.intents.clone())).await?;
+        let mut sent = send(&self.data, &self.retry, Write::of(write.intents.clone())).await?;
         if matches!(sent, Sent::Refused(Rejection::PreconditionFailed(_))) {
             return Ok(false);
         }
@@ -156,10 +161,16 @@ impl WritingBack {
             if !matches!(sent, Sent::Done(_)) {
                 break;
             }
-            sent = match send(&self.data, Write::of(vec![intent])).await {
+            sent = match send(
+                &self.data,
+                &Retry::for_later_part(),
+                Write::of(vec![intent]),
+            )
+            .await
+            {
                 Ok(Sent::Refused(why)) => Sent::Incomplete(why.to_string()),
+                Ok(Sent::Busy(failure)) | Err(failure) => Sent::Incomplete(failure.detail),
                 Ok(next) => next,
-                Err(failure) => Sent::Incomplete(failure.detail),
             };
         }
         self.note(write, sent);
@@ -179,7 +190,7 @@ impl WritingBack {
             return Ok(writes);
         }
         let together = writes.iter().flat_map(|one| one.intents.clone()).collect();
-        let sent = send(&self.data, Write::of(together)).await?;
+        let sent = send(&self.data, &self.retry, Write::of(together)).await?;
         if is_first && matches!(sent, Sent::Refused(Rejection::PreconditionFailed(_))) {
             self.stale.extend(writes);
             return Ok(Vec::new());
@@ -195,8 +206,9 @@ impl WritingBack {
 
     /// Each under an idempotency key, so that sums count once when two regions restore them while they are cut off.
     async fn write_sums(&mut self, writes: Vec<KeyWrite>) -> Result<(), Failure> {
-        let data = self.data.clone();
-        let sending = stream::iter(writes).map(move |write| send_key(data.clone(), write));
+        let (data, retry) = (self.data.clone(), self.retry.clone());
+        let sending =
+            stream::iter(writes).map(move |write| send_key(data.clone(), retry.clone(), write));
         let mut sent = sending.buffered(AT_ONCE).boxed();
         while let Some((write, sent)) = sent.try_next().await? {
             self.note(write, sent);
@@ -218,17 +230,35 @@ impl WritingBack {
             }
         }
         for (write, why) in std::mem::take(&mut self.waiting) {
-            self.count(&write.collection, &write.key, Err(why.to_string()));
+            self.reject(
+                &write.collection,
+                &write.key,
+                WriteError::Rejected(why).into(),
+            );
         }
         Ok(())
     }
 
+    /// Counts a key of which nothing was written, and which a repeat of the job may try again.
+    pub(super) fn reject(&mut self, collection: &CollectionName, key: &Key, why: Failure) {
+        self.rejections.note(collection, key, &why);
+        self.record(collection, key, Err(why.detail));
+    }
+
+    /// An error makes the job final: a repeat could keep a partly restored key silently, or undo a client's delete.
     pub(super) fn count(
         &mut self,
         collection: &CollectionName,
         key: &Key,
         outcome: Result<Change, String>,
     ) {
+        if outcome.is_err() {
+            self.rejections.forbid_repeat();
+        }
+        self.record(collection, key, outcome);
+    }
+
+    fn record(&mut self, collection: &CollectionName, key: &Key, outcome: Result<Change, String>) {
         let Some(restored) = self.restored.get_mut(collection) else {
             return;
         };
@@ -256,7 +286,11 @@ impl WritingBack {
                 self.waiting_memory = self.data.memory().charge(Pool::Requests, bytes);
                 return self.waiting.push((write, why));
             }
-            Sent::Refused(why) => Err(why.to_string()),
+            Sent::Refused(why) => {
+                let why = WriteError::Rejected(why).into();
+                return self.reject(&write.collection, &write.key, why);
+            }
+            Sent::Busy(why) => return self.reject(&write.collection, &write.key, why),
             Sent::Incomplete(why) => Err(format!(
                 "the key is only partly restored ({why}); restore it again with --mode AsOf"
             )),
@@ -281,6 +315,8 @@ pub(super) enum Sent {
     /// Its idempotency key was known: nothing was written.
     Repeated,
     Refused(Rejection),
+    /// The node stayed busy: nothing was written.
+    Busy(Failure),
     /// Why only some parts of a large key were written.
     Incomplete(String),
 }
@@ -295,8 +331,13 @@ fn may_wait(why: &Rejection) -> bool {
     )
 }
 
-pub(super) async fn send(data: &Data, write: Write) -> Result<Sent, Failure> {
-    match Box::pin(data.write(write)).await.result {
+pub(super) async fn send(data: &Data, retry: &Retry, write: Write) -> Result<Sent, Failure> {
+    let sent = retry.run(|| {
+        data.write(write.clone())
+            .map(|outcome| outcome.result)
+            .boxed()
+    });
+    match sent.await {
         Ok(receipt) if receipt.written.repeats => Ok(Sent::Repeated),
         Ok(receipt) => Ok(Sent::Done(receipt.written.session)),
         Err(DataError::Write(WriteError::Rejected(rejection)))
@@ -304,25 +345,31 @@ pub(super) async fn send(data: &Data, write: Write) -> Result<Sent, Failure> {
         {
             Ok(Sent::Refused(rejection.cause().clone()))
         }
+        Err(error) if retry::is_busy(&error) => Ok(Sent::Busy(error.into())),
         Err(error) => Err(error.into()),
     }
 }
 
-async fn send_key(data: Data, mut write: KeyWrite) -> Result<(KeyWrite, Sent), Failure> {
-    let sent = large_keys::send(&data, &mut write).boxed().await?;
+async fn send_key(
+    data: Data,
+    retry: Retry,
+    mut write: KeyWrite,
+) -> Result<(KeyWrite, Sent), Failure> {
+    let sent = large_keys::send(&data, &retry, &mut write).boxed().await?;
     Ok((write, sent))
 }
 
 /// Writes the first `count` intents of a key atomically.
 pub(super) async fn send_first(
     data: &Data,
+    retry: &Retry,
     write: &KeyWrite,
     count: usize,
 ) -> Result<Sent, Failure> {
     let catalog = data.node().catalog();
     let data_type = crate::lens(&catalog, &write.collection)?.spec.data_type;
     if data_type.has_sums() {
-        let sent = send(data, with_idempotency_key(data, write, count)).await?;
+        let sent = send(data, retry, with_idempotency_key(data, write, count)).await?;
         // Below level 10, an earlier restore may have used the idempotency key. The write's condition prevents a repeat.
         if !matches!(
             sent,
@@ -331,7 +378,7 @@ pub(super) async fn send_first(
             return Ok(sent);
         }
     }
-    send(data, Write::of(write.intents[..count].to_vec())).await
+    send(data, retry, Write::of(write.intents[..count].to_vec())).await
 }
 
 /// From level 10 on, the idempotency key depends on neither the current nor the restored value, which differ between regions.

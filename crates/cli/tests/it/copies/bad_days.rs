@@ -259,6 +259,38 @@ async fn texts_and_databases_come_back_into_the_running_store() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restore_that_misses_a_home_region_fails_and_its_repeat_completes() {
+    let bucket = Bucket::start("file").unwrap();
+    let collections = [
+        (
+            "away",
+            "type: Register, writes: {at: Home, home: {regions: [ap]}}",
+        ),
+        ("pages", "type: Register"),
+    ];
+    let store = Store::start(&archived(&bucket, "", &collections)).await;
+    let good = "ap PUT away/keys/k 1\n eu PUT pages/keys/k 1\n settle\n atoll backup create good";
+    store.play(good).await;
+    let mistake = "ap DELETE away/keys/k\n eu DELETE pages/keys/k\n settle\n cut ap";
+    store.play(mistake).await;
+    let asked =
+        json!({"name": "undo", "collections": ["away", "pages"], "backup": "good", "mode": "AsOf"});
+    let line = format!("eu POST /v1/admin/restores?once=undo {asked}");
+    let job = until("the restore has ended", async || {
+        let job = store.ok(&line).await;
+        (job["state"] != "Running" && job["reason"] != "OutcomeUnknown").then_some(job)
+    })
+    .await;
+    assert_eq!(job["reason"], "HomeAway", "{job}");
+    store.play("eu GET pages/keys/k => 200\n heal").await;
+    until("the repeat is complete", async || {
+        (store.ok(&line).await["state"] == "Complete").then_some(())
+    })
+    .await;
+    store.play("settle\n eu GET away/keys/k => 200").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn keys_of_several_homes_take_one_write_for_each_home() {
     let bucket = Bucket::start("file").unwrap();
     let collections = [(
