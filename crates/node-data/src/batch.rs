@@ -3,11 +3,13 @@
 use std::collections::HashMap;
 
 use bytes::Bytes;
+use futures_util::FutureExt as _;
 use prost::Message as _;
 
 use atoll_core::Key;
 use atoll_core::revisions::{Answer, CHUNK_BYTES, Change, Edit, Edits, Upload, keys};
 
+use super::restore::retry::Retry;
 use super::{DataError, Database};
 
 type Result<T> = std::result::Result<T, DataError>;
@@ -24,6 +26,7 @@ pub struct Batch<'a> {
     edits: usize,
     bytes: usize,
     answers: Vec<(usize, Answer)>,
+    retries: bool,
 }
 
 impl<'a> Batch<'a> {
@@ -36,6 +39,15 @@ impl<'a> Batch<'a> {
             edits: 0,
             bytes: 0,
             answers: Vec::new(),
+            retries: false,
+        }
+    }
+
+    /// For a restore, which has no client that could repeat a write.
+    pub(crate) fn retrying(database: &'a Database) -> Self {
+        Batch {
+            retries: true,
+            ..Batch::new(database)
         }
     }
 
@@ -99,8 +111,10 @@ impl<'a> Batch<'a> {
             chunks: mut changes,
             documents,
             answers,
+            retries,
             ..
         } = std::mem::replace(self, Batch::new(self.database));
+        self.retries = retries;
         let mut numbers = Vec::new();
         for (key, edits, own) in documents {
             changes.push((key, Change::Edits(edits)));
@@ -108,6 +122,10 @@ impl<'a> Batch<'a> {
         }
         let new = if changes.is_empty() {
             Vec::new()
+        } else if retries {
+            let database: &Database = self.database;
+            let attempt = || database.write(changes.clone()).boxed();
+            Retry::default().run(attempt).await?
         } else {
             self.database.write(changes).await?
         };

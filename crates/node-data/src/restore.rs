@@ -10,7 +10,7 @@ mod leading;
 mod live_state;
 mod recheck;
 pub mod restoring;
-mod retry;
+pub(crate) mod retry;
 mod reverting;
 pub mod scratch;
 mod texts;

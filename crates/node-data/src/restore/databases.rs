@@ -18,6 +18,7 @@ use atoll_store::{StoreError, query};
 
 use super::live_state;
 use super::restoring::{PAGE_BYTES, PAGE_KEYS, Past, Restore};
+use super::retry::Retry;
 use super::reverting::{Change, Newer};
 use super::writing_back::WritingBack;
 use crate::metered::{Metered, Retains};
@@ -139,12 +140,11 @@ impl Restore {
         if !due.is_empty() || (page.was_created && !page.is_newer && !self.request.plan) {
             let create = revisions::Change::Order(Order::Create.into());
             let changes = vec![(page.name.key().clone(), create)];
-            writing
-                .retry
+            Retry::default()
                 .run(|| database.write(changes.clone()).boxed())
                 .await?;
         }
-        let mut batch = Batch::new(&database);
+        let mut batch = Batch::retrying(&database);
         for (number, one) in due.iter_mut().enumerate() {
             for mut edit in std::mem::take(&mut one.edits) {
                 for attachment in &mut edit.body.attachments {

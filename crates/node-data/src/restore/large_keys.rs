@@ -80,7 +80,7 @@ pub(super) async fn send(
                 let rest = Box::pin(send_rest(data, write, count, session)).await;
                 return Ok(rest.unwrap_or_else(|failure| Sent::Incomplete(failure.detail)));
             }
-            sent @ (Sent::Repeated | Sent::Refused(_) | Sent::Busy(_) | Sent::Incomplete(_)) => {
+            sent @ (Sent::Repeated | Sent::Refused(_) | Sent::Incomplete(_)) => {
                 return Ok(sent);
             }
         }
@@ -168,7 +168,6 @@ async fn send_rest(
             Sent::Done(later) => (done, session) = (done + count, later),
             Sent::Refused(Rejection::TooLarge(_)) if count > 1 => count_max = count / 2,
             Sent::Refused(why) => return Ok(Sent::Incomplete(why.to_string())),
-            Sent::Busy(why) => return Ok(Sent::Incomplete(why.detail)),
             sent @ (Sent::Repeated | Sent::Incomplete(_)) => return Ok(sent),
         }
     }
@@ -185,7 +184,7 @@ async fn send_group(
     for attempts in 1..=recheck::ATTEMPTS_MAX {
         let mut intents = group.to_vec();
         observed.guard(&mut intents);
-        let sent = writing_back::send(data, &Retry::for_later_part(), Write::of(intents)).await?;
+        let sent = writing_back::send(data, &Retry::default(), Write::of(intents)).await?;
         if !matches!(sent, Sent::Refused(Rejection::PreconditionFailed(_))) {
             return Ok(sent);
         }

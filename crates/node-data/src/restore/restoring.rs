@@ -21,7 +21,7 @@ use super::large_keys::{self, LOOKS_INCOMPLETE};
 use super::leading;
 use super::live_state;
 use super::recheck::{self, Observed};
-use super::retry;
+use super::retry::Retry;
 use super::reverting::{self, Change, Newer, Shown};
 use super::scratch::Scratch;
 use super::writing_back::{KeyWrite, WritingBack};
@@ -213,13 +213,6 @@ impl Restore {
         let in_order = self.collections.iter();
         let restored = Vec::from_iter(in_order.filter_map(|name| writing.restored.remove(name)));
         if let Some(once) = once {
-            // The operator sets `once`, and repeats a failed job. The CLI needs a complete job to print its table.
-            if let Some(failure) = writing.rejections.retryable_failure()
-                && self.is_safe_to_repeat()
-            {
-                self.tell(&restored);
-                return Err(failure);
-            }
             let note = serde_json::json!(restored).to_string();
             archive.note_restore(once, note).await?;
         }
@@ -232,15 +225,6 @@ impl Restore {
         Ok(match self.request.plan {
             true => format!("nothing was written; the plan is {told}"),
             false => told,
-        })
-    }
-
-    fn is_safe_to_repeat(&self) -> bool {
-        let catalog = self.data.node().catalog();
-        self.collections.iter().all(|name| {
-            catalog
-                .lens(name)
-                .is_some_and(|lens| retry::is_safe_to_repeat(lens.spec.data_type))
         })
     }
 
@@ -352,16 +336,10 @@ impl Restore {
         Ok(())
     }
 
-    /// Applies the collection's merge function. Rejects the key, and returns `None`, if the node stays busy.
-    async fn merged(
-        &self,
-        lens: &Lens<'_>,
-        key: &Key,
-        slots: Slots,
-        writing: &mut WritingBack,
-    ) -> Result<Option<Slots>, Failure> {
+    /// Applies the collection's merge function.
+    async fn merged(&self, lens: &Lens<'_>, key: &Key, slots: Slots) -> Result<Slots, Failure> {
         if lens.spec.rules.merge.is_none() {
-            return Ok(Some(slots));
+            return Ok(slots);
         }
         let attempt = || {
             let mut copy = slots.clone();
@@ -371,15 +349,7 @@ impl Restore {
             }
             .boxed()
         };
-        let result = writing.retry.run(attempt).await;
-        match result {
-            Ok(merged) => Ok(Some(merged)),
-            Err(error) if retry::is_busy(&error) => {
-                writing.reject(&lens.spec.name, key, error.into());
-                Ok(None)
-            }
-            Err(error) => Err(error.into()),
-        }
+        Ok(Retry::default().run(attempt).await?)
     }
 
     async fn restore_page(
@@ -455,12 +425,8 @@ impl Restore {
             let is_large = large_keys::is_large(&key, &old);
             let is_rewritten =
                 is_large && large_keys::is_rewritten(now.spec.data_type, &old, &live);
-            let Some(old) = self.merged(&then, &key, old, writing).await? else {
-                continue;
-            };
-            let Some(live) = self.merged(&now, &key, live, writing).await? else {
-                continue;
-            };
+            let old = self.merged(&then, &key, old).await?;
+            let live = self.merged(&now, &key, live).await?;
             let (old, live) = (Shown::of(&then, old), Shown::of(&now, live));
             let Some(change) = reverting::decide(old.as_ref(), live.as_ref()) else {
                 continue;

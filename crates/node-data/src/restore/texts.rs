@@ -83,7 +83,7 @@ impl Restore {
                 Ok(None) => return Ok(()),
                 Ok(Some(difference)) => difference,
                 Err(error) if retry::affects_only_key(&error) => {
-                    writing.reject(collection, &key, error.into());
+                    writing.count(collection, &key, Err(error.to_string()));
                     return Ok(());
                 }
                 Err(error) => return Err(error.into()),

@@ -13,7 +13,7 @@ use atoll_core::{CollectionName, Key, Level, VersionVector};
 
 use super::large_keys;
 use super::recheck::{self, Observed, Verdict};
-use super::retry::{self, Rejections, Retry};
+use super::retry::Retry;
 use super::reverting::Change;
 use crate::{Data, DataError, Write};
 use atoll_node_host::memory::{Pool, Reservation};
@@ -50,7 +50,6 @@ pub(super) struct WritingBack {
     waiting: Vec<(KeyWrite, Rejection)>,
     waiting_memory: Reservation,
     pub(super) retry: Retry,
-    pub(super) rejections: Rejections,
     pub(super) restored: BTreeMap<CollectionName, Restored>,
 }
 
@@ -68,8 +67,7 @@ impl WritingBack {
             data,
             stale: Vec::new(),
             waiting: Vec::new(),
-            retry: Retry::while_busy(),
-            rejections: Rejections::default(),
+            retry: Retry::default(),
             restored: restored.collect(),
         }
     }
@@ -161,16 +159,10 @@ impl WritingBack {
             if !matches!(sent, Sent::Done(_)) {
                 break;
             }
-            sent = match send(
-                &self.data,
-                &Retry::for_later_part(),
-                Write::of(vec![intent]),
-            )
-            .await
-            {
+            sent = match send(&self.data, &Retry::default(), Write::of(vec![intent])).await {
                 Ok(Sent::Refused(why)) => Sent::Incomplete(why.to_string()),
-                Ok(Sent::Busy(failure)) | Err(failure) => Sent::Incomplete(failure.detail),
                 Ok(next) => next,
+                Err(failure) => Sent::Incomplete(failure.detail),
             };
         }
         self.note(write, sent);
@@ -230,35 +222,17 @@ impl WritingBack {
             }
         }
         for (write, why) in std::mem::take(&mut self.waiting) {
-            self.reject(
-                &write.collection,
-                &write.key,
-                WriteError::Rejected(why).into(),
-            );
+            self.count(&write.collection, &write.key, Err(why.to_string()));
         }
         Ok(())
     }
 
-    /// Counts a key of which nothing was written, and which a repeat of the job may try again.
-    pub(super) fn reject(&mut self, collection: &CollectionName, key: &Key, why: Failure) {
-        self.rejections.note(collection, key, &why);
-        self.record(collection, key, Err(why.detail));
-    }
-
-    /// An error makes the job final: a repeat could keep a partly restored key silently, or undo a client's delete.
     pub(super) fn count(
         &mut self,
         collection: &CollectionName,
         key: &Key,
         outcome: Result<Change, String>,
     ) {
-        if outcome.is_err() {
-            self.rejections.forbid_repeat();
-        }
-        self.record(collection, key, outcome);
-    }
-
-    fn record(&mut self, collection: &CollectionName, key: &Key, outcome: Result<Change, String>) {
         let Some(restored) = self.restored.get_mut(collection) else {
             return;
         };
@@ -286,11 +260,7 @@ impl WritingBack {
                 self.waiting_memory = self.data.memory().charge(Pool::Requests, bytes);
                 return self.waiting.push((write, why));
             }
-            Sent::Refused(why) => {
-                let why = WriteError::Rejected(why).into();
-                return self.reject(&write.collection, &write.key, why);
-            }
-            Sent::Busy(why) => return self.reject(&write.collection, &write.key, why),
+            Sent::Refused(why) => Err(why.to_string()),
             Sent::Incomplete(why) => Err(format!(
                 "the key is only partly restored ({why}); restore it again with --mode AsOf"
             )),
@@ -315,8 +285,6 @@ pub(super) enum Sent {
     /// Its idempotency key was known: nothing was written.
     Repeated,
     Refused(Rejection),
-    /// The node stayed busy: nothing was written.
-    Busy(Failure),
     /// Why only some parts of a large key were written.
     Incomplete(String),
 }
@@ -345,7 +313,6 @@ pub(super) async fn send(data: &Data, retry: &Retry, write: Write) -> Result<Sen
         {
             Ok(Sent::Refused(rejection.cause().clone()))
         }
-        Err(error) if retry::is_busy(&error) => Ok(Sent::Busy(error.into())),
         Err(error) => Err(error.into()),
     }
 }

@@ -259,35 +259,35 @@ async fn texts_and_databases_come_back_into_the_running_store() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_restore_that_misses_a_home_region_fails_and_its_repeat_completes() {
+async fn a_restore_waits_for_an_unreachable_home_region() {
     let bucket = Bucket::start("file").unwrap();
-    let collections = [
-        (
-            "away",
-            "type: Register, writes: {at: Home, home: {regions: [ap]}}",
-        ),
-        ("pages", "type: Register"),
-    ];
+    let homed = "type: Register, writes: {at: Home, home: {regions: [ap]}}";
+    let collections = [("pages", "type: Register"), ("seats", homed)];
     let store = Store::start(&archived(&bucket, "", &collections)).await;
-    let good = "ap PUT away/keys/k 1\n eu PUT pages/keys/k 1\n settle\n atoll backup create good";
+    let good = "ap PUT seats/keys/k 1\n eu PUT pages/keys/k 1\n settle\n atoll backup create good";
     store.play(good).await;
-    let mistake = "ap DELETE away/keys/k\n eu DELETE pages/keys/k\n settle\n cut ap";
+    let mistake = "ap DELETE seats/keys/k\n eu DELETE pages/keys/k\n settle\n cut ap";
     store.play(mistake).await;
-    let asked =
-        json!({"name": "undo", "collections": ["away", "pages"], "backup": "good", "mode": "AsOf"});
+    let is_away = async || {
+        let problem = store.ask("eu DELETE seats/keys/other").await.body;
+        (problem["reason"] == "HomeAway").then_some(())
+    };
+    until("the home region is unreachable", is_away).await;
+    let asked = json!({"name": "undo", "collections": ["pages", "seats"], "backup": "good", "mode": "AsOf"});
     let line = format!("eu POST /v1/admin/restores?once=undo {asked}");
-    let job = until("the restore has ended", async || {
-        let job = store.ok(&line).await;
-        (job["state"] != "Running" && job["reason"] != "OutcomeUnknown").then_some(job)
+    store.ok(&line).await;
+    until("the first collection is restored", async || {
+        (store.ask("eu GET pages/keys/k").await.status == 200).then_some(())
     })
     .await;
-    assert_eq!(job["reason"], "HomeAway", "{job}");
-    store.play("eu GET pages/keys/k => 200\n heal").await;
-    until("the repeat is complete", async || {
+    until("a later write is rejected", is_away).await;
+    assert_eq!(store.ok(&line).await["state"], "Running");
+    store.play("heal").await;
+    until("the restore is complete", async || {
         (store.ok(&line).await["state"] == "Complete").then_some(())
     })
     .await;
-    store.play("settle\n eu GET away/keys/k => 200").await;
+    store.play("settle\n eu GET seats/keys/k => 200").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
