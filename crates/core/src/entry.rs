@@ -34,7 +34,7 @@ use crate::version_vector::VersionVector;
 use crate::wire::SlotWrites;
 
 /// The memory of a decoded write, with its place in an index by path.
-const SETTLED_WRITE_BYTES: usize = 256;
+pub const SETTLED_WRITE_BYTES: usize = 256;
 
 /// One committed atomic write.
 #[derive(Debug, Clone, PartialEq, Eq)]

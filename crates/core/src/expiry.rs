@@ -9,7 +9,7 @@ use crate::collection::DataType;
 use crate::content::{Class, Content};
 use crate::entry::{Entry, Operation, SlotWrite};
 use crate::ids::{Dot, ReplicaId};
-use crate::intent::{Action, Intent, Refusal, Rejection};
+use crate::intent::{Action, Intent, PARTS_MAX, Refusal, Rejection};
 use crate::level::Level;
 use crate::lifetime::Lifetime;
 use crate::path::Path;
@@ -18,6 +18,7 @@ use crate::slot::Slot;
 use crate::state::{ReadState, SlotName};
 use crate::types;
 use crate::version_vector::VersionVector;
+use crate::wire::EncodedWrites;
 use crate::writer::{Failure, Keyed};
 
 /// The longest life: 100 years.
@@ -140,7 +141,14 @@ pub fn sweep<S: ReadState>(
         .siblings
         .iter()
         .any(|version| matches!(version.content, Content::Value(_)));
+    // Below level 10, one operation resets any number of counters.
+    let mut earlier = EncodedWrites::default();
     let mut reset = |path: Path, slot: Slot| {
+        if writes.len() > PARTS_MAX {
+            for write in writes.drain(1..) {
+                earlier.push(&write);
+            }
+        }
         if slot.counter.is_live() {
             writes.push(SlotWrite::Reset {
                 path,
@@ -154,13 +162,12 @@ pub fn sweep<S: ReadState>(
     } else {
         1 + state.each_below(root, &mut reset)?
     };
-    Ok((
-        Operation {
-            expires: Some(at),
-            ..root.operation(writes)
-        },
-        slots,
-    ))
+    let mut operation = Operation {
+        expires: Some(at),
+        ..root.operation(writes)
+    };
+    operation.writes.insert_after_first(earlier);
+    Ok((operation, slots))
 }
 
 /// The operation that makes way for a write to a key which expired `at` that time. A Document is deleted, not swept: so a

@@ -9,6 +9,7 @@ mod removals;
 use std::cell::Cell;
 
 pub(crate) use self::removals::Removals;
+use crate::allowance::Allowance;
 use crate::content::Content;
 use crate::counter::Fraction;
 use crate::entry::{Entry, Merging, Operation, SlotWrite};
@@ -34,6 +35,8 @@ const PATHS_PER_TEXT_MAX: usize = 64;
 const FRAMING_BYTES: usize = 16;
 /// What a counter's reset says of one origin.
 const FLOOR_BYTES: usize = 48;
+/// The memory of a decoded removal in a growing list, beside two copies of its bytes in the entry.
+const DECODED_REMOVAL_BYTES: usize = 208;
 
 /// The work of reading a slot, beside its values. Work is counted in the bytes that take about as long to process.
 pub const READ_WORK: usize = 128;
@@ -54,9 +57,47 @@ pub struct Extent {
     slots_read: Cell<usize>,
     work: Cell<usize>,
     pub(crate) summaries: Summaries,
+    decoded_bytes: Cell<usize>,
+    /// Limits `decoded_bytes`. Unlimited in apply.
+    allowance: Allowance,
 }
 
 impl Extent {
+    /// For a dry run, which also limits the memory of removals that stay decoded.
+    #[must_use]
+    pub fn within(allowance: Allowance) -> Extent {
+        Extent {
+            allowance,
+            ..Extent::default()
+        }
+    }
+
+    /// Adds what `other` has written and read.
+    ///
+    /// # Errors
+    /// If the sum exceeds the limits of an entry.
+    pub fn include(&self, other: &Extent) -> Result<(), Rejection> {
+        self.add(other.bytes.get())?;
+        self.read(other.slots_read.get())
+    }
+
+    /// A separate count for the removals of one operation.
+    pub(crate) fn for_removals(&self) -> Extent {
+        Extent::within(self.allowance)
+    }
+
+    /// Counts removals that take `bytes` in the entry.
+    pub(crate) fn add_removals(&self, count: usize, bytes: usize) -> Result<(), Rejection> {
+        self.add(bytes)?;
+        self.hold(count * DECODED_REMOVAL_BYTES + 2 * bytes)
+    }
+
+    /// Counts memory that lasts until the operation is complete.
+    pub(crate) fn hold(&self, more: usize) -> Result<(), Rejection> {
+        self.decoded_bytes.set(self.decoded_bytes.get() + more);
+        self.allowance.check(self.decoded_bytes.get())
+    }
+
     /// The work since the last call. It decides where a command ends, so counting differently needs a new level.
     pub fn take_work(&self) -> usize {
         self.work.take()
@@ -81,7 +122,7 @@ impl Extent {
 
     /// Counts a write without a value.
     pub(crate) fn add_path(&self, path: &Path) -> Result<(), Rejection> {
-        self.add(FRAMING_BYTES + path.as_bytes().len())
+        self.add_removals(1, FRAMING_BYTES + path.as_bytes().len())
     }
 
     /// Counts bytes of the entry.

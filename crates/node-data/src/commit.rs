@@ -217,21 +217,26 @@ impl Data {
             return Ok(Box::pin(self.reachable_holders(dot, concern, within)).await);
         }
         // After the locks, because a script waits for this memory while it holds its own.
-        let memory = if catalog.level >= atoll_core::Level::ALLOWANCES {
-            attempts.grant(self.memory(), &mut request).await?
+        let memory = attempts
+            .grant(self.memory(), &mut request)
+            .await?
+            .map(Arc::new);
+        let dry_run_turn = if catalog.level < atoll_core::Level::ALLOWANCES {
+            Box::pin(self.dry_run(&catalog, &mut request, memory.clone())).await?
         } else {
             None
         };
         let written: Written = if let Some(memory) = memory {
-            let (data, memory) = (self.clone(), Arc::new(memory));
-            let shared = Some(Arc::clone(&memory));
+            let (data, shared) = (self.clone(), Some(Arc::clone(&memory)));
             let attempt = Box::pin(async move {
+                let _turn = dry_run_turn;
                 data.propose_request(&catalog, request, shared, within)
                     .await
             });
             let result = run_reserved(&self.node().host().tasks, memory, attempt).await;
             result.ok_or(DataError::Write(WriteError::Stopped))??
         } else {
+            let _turn = dry_run_turn;
             self.propose_request(&catalog, request, None, within)
                 .await?
         };

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | [`access`] | for whom it acts: every read and write is checked against their rights |
 //! | [`read`] | one key, or several, as they are at one instant |
-//! | [`metered`] | reserves memory for long reads; [`allowance`] does so for writes in apply; [`log_gates`] and [`record_loads`] limit loads of unknown size |
+//! | [`metered`] | reserves memory for long reads; [`allowance`] and [`dry_run`] do so for writes in apply; [`log_gates`] and [`record_loads`] limit loads of unknown size |
 //! | [`list`] | keys in order |
 //! | [`revisions`] | CouchDB's databases; [`batch`] writes many revisions |
 //! | [`texts`] | what Yjs shares; [`yjs`] reads its updates |
@@ -46,6 +46,7 @@ mod current;
 mod cursor;
 mod deleting;
 mod dropping;
+mod dry_run;
 mod elements;
 mod error;
 mod expirations;
@@ -147,6 +148,7 @@ pub struct Data(Arc<Shared>, Actor);
 struct Shared {
     node: Arc<LocalRegion>,
     reads: Arc<Semaphore>,
+    dry_runs: dry_run::Turns,
     record_loads: Arc<record_loads::RecordLoads>,
     log_gates: log_gates::LogGates,
     followers: Arc<Semaphore>,
@@ -178,6 +180,7 @@ impl Data {
             record_loads: Arc::new(record_loads::RecordLoads::new(node.host().memory.clone())),
             node,
             reads: Arc::new(Semaphore::new(reads.clamp(READS_MIN, READS_MAX))),
+            dry_runs: dry_run::Turns::new(),
             log_gates: log_gates::LogGates::new(read_bytes),
             followers: Arc::new(Semaphore::new(FOLLOWERS_MAX)),
             read_index: Rounds::default(),

@@ -11,6 +11,7 @@
 //! - [`damage`], [`salvage`]: files that are set aside, and the entries that are read out of them
 //! - [`lookup`], [`violations`]: reading indexes; [`placement`]: which region decides a request
 //! - [`detach`]: copying decoded data out of large buffers
+//! - [`dry_run`]: the memory that a write needs below level 10
 //! - [`revisions`]: reading CouchDB's databases
 //! - [`query`], [`listing`], [`log`]: reading keys, the ledger, and entries in order of arrival
 
@@ -23,6 +24,7 @@ pub mod compare;
 pub mod copy;
 pub mod damage;
 pub mod detach;
+pub mod dry_run;
 pub mod engine;
 mod error;
 pub mod footprint;

@@ -67,6 +67,18 @@ impl<'a> Space<'a> {
         }
     }
 
+    /// Like [`Space::applying`], but the allowance also covers removals.
+    pub(crate) fn for_dry_run(
+        tx: &'a Transaction<'a>,
+        catalog: &'a Catalog,
+        allowance: Allowance,
+    ) -> Self {
+        Space {
+            removed: Extent::within(allowance),
+            ..Space::applying(tx, catalog, allowance)
+        }
+    }
+
     /// What `work` makes of a new draft.
     ///
     /// # Errors

@@ -42,7 +42,7 @@ impl Removals {
         let new = writes[self.counted..]
             .iter()
             .filter(|write| write.deletes());
-        total.add(new.map(removal_bytes).sum())?;
+        total.add_removals(new.clone().count(), new.map(removal_bytes).sum())?;
         if !writes.is_empty()
             && self
                 .decoded_bytes_max
@@ -67,7 +67,7 @@ impl Removals {
     ) -> Result<(), Rejection> {
         let start = start.max(PARTS_MAX).min(writes.len());
         let bytes: usize = writes[start..].iter().map(removal_bytes).sum();
-        total.add(bytes)?;
+        total.add_removals(writes.len() - start, bytes)?;
         if self.decoded_bytes_max.is_some() {
             self.bytes += bytes;
             for write in writes.drain(start..) {

@@ -18,7 +18,7 @@ use super::{counter, element, set};
 use crate::collection::DataType;
 use crate::content::Content;
 use crate::entry::SlotWrite;
-use crate::extent::{self, Extent, Removals};
+use crate::extent::{self, Removals};
 use crate::intent::{Action, PARTS_MAX};
 use crate::level::Level;
 use crate::path::Path;
@@ -143,7 +143,7 @@ fn change<S: ReadState>(keyed: &Keyed<'_, S>, ops: &MapOps) -> Writes<S> {
     let is_put = |field: &String| ops.put.iter().any(|(put, _)| put == field);
     let (mut removals, total) = (
         Removals::new(keyed.entry.level, keyed.state.bulk_deletes_min()),
-        Extent::default(),
+        keyed.extent.for_removals(),
     );
     for field in &ops.remove {
         let start = writes.len();
@@ -205,7 +205,7 @@ fn change<S: ReadState>(keyed: &Keyed<'_, S>, ops: &MapOps) -> Writes<S> {
 
 /// Removes every field seen.
 fn clear<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
-    let (mut writes, total) = (Vec::new(), Extent::default());
+    let (mut writes, total) = (Vec::new(), keyed.extent.for_removals());
     let mut removals = Removals::new(keyed.entry.level, keyed.state.bulk_deletes_min());
     let mut previous: Option<Vec<u8>> = None;
     let mut outcome: Result<(), Failure<S::Error>> = Ok(());

@@ -14,7 +14,6 @@ use super::written::{self, Written};
 use crate::collection::DataType;
 use crate::content::Value;
 use crate::entry::SlotWrite;
-use crate::extent::Extent;
 use crate::intent::Action;
 use crate::level::Level;
 use crate::path::Path;
@@ -124,7 +123,7 @@ pub(super) fn change<S: ReadState>(
 pub(super) fn clear<S: ReadState>(keyed: &Keyed<'_, S>, path: &Path) -> Writes<S> {
     let mut writes = Vec::new();
     let mut bulk = BulkDrop::new(keyed.entry.level, keyed.state.bulk_deletes_min());
-    let (total, mut fits) = (Extent::default(), Ok::<(), Rejection>(()));
+    let (total, mut fits) = (keyed.extent.for_removals(), Ok::<(), Rejection>(()));
     keyed.each_below(path, &mut |path, slot| {
         if fits.is_ok() && keyed.sees_live(&slot) && !bulk.absorbs(&path, &slot) {
             fits = total.add_path(&path);

@@ -80,7 +80,7 @@ impl Work<'_> {
                 operation.merging.discarded =
                     self.discarded(&root, outlived.as_ref(), None, &mut room_bytes)?;
                 if self.catalog.level >= Level::BULK_DELETES {
-                    let writes = operation.writes.iter();
+                    let writes = operation.writes.stream();
                     slots += writes
                         .map(|write| write.path().as_bytes().len() / SLOT_PATH_BYTES)
                         .sum::<usize>();

@@ -123,7 +123,7 @@ impl<'a, S: ReadState> Edit<'a, S> {
             stores_null: false,
             writes: Vec::new(),
             removals: Removals::new(keyed.entry.level, keyed.state.bulk_deletes_min()),
-            removed: Extent::default(),
+            removed: keyed.extent.for_removals(),
         }
     }
 

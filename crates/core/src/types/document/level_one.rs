@@ -6,7 +6,6 @@ use serde_json::Value as Json;
 
 use crate::content::Content;
 use crate::entry::SlotWrite;
-use crate::extent::Extent;
 use crate::path::Path;
 use crate::rejection::Rejection;
 use crate::state::ReadState;
@@ -23,7 +22,7 @@ pub(super) fn put<S: ReadState>(keyed: &Keyed<'_, S>, fields: &Fields) -> Writes
     let mut writes = Vec::with_capacity(wanted.len());
     // What lies below a path follows it.
     let mut gone: Option<Path> = None;
-    let (total, mut fits) = (Extent::default(), Ok::<(), Rejection>(()));
+    let (total, mut fits) = (keyed.extent.for_removals(), Ok::<(), Rejection>(()));
     keyed.each_below(&Path::root(), &mut |path, slot| {
         let stays = wanted.binary_search_by(|w| w.0.cmp(&path)).is_ok();
         let below_gone = gone

@@ -160,6 +160,7 @@ impl<'a> Draft<'a> {
     /// # Errors
     /// When it cannot be read, or a typed collection cannot hold a value.
     pub fn into_intents(self) -> Outcome<Vec<Intent>> {
+        self.space.removed().hold(self.effort.memory_bytes())?;
         let mut intents = Vec::new();
         for key in self.keys.into_values() {
             let is_derived = key.is_derived && self.level >= Level::READ_MODIFY_WRITES;

@@ -10,8 +10,9 @@ use crate::{Allowance, Level};
 #[derive(Default)]
 pub(super) struct Effort {
     spent: Cell<usize>,
-    /// The bytes of the values that the draft would write now, where the level limits them.
-    held: Option<Cell<usize>>,
+    /// The bytes of the values that the draft would write now.
+    held: Cell<usize>,
+    limits_held: bool,
     allowance: Allowance,
     /// The memory that lasts as long as the draft, beside `held`.
     kept: Cell<usize>,
@@ -35,7 +36,7 @@ impl Effort {
 
     pub(super) fn new(level: Level, allowance: Allowance) -> Effort {
         Effort {
-            held: (level >= Level::EXACT_LIMITS).then(Cell::default),
+            limits_held: level >= Level::EXACT_LIMITS,
             allowance,
             ..Effort::default()
         }
@@ -61,11 +62,8 @@ impl Effort {
 
     /// Rejects a draft as soon as its values cannot fit into an entry.
     pub(super) fn hold(&self, bytes: usize) -> Outcome<()> {
-        let Some(held) = &self.held else {
-            return Ok(());
-        };
-        held.set(held.get() + bytes);
-        if held.get() <= ENTRY_BYTES_MAX {
+        self.held.set(self.held.get() + bytes);
+        if !self.limits_held || self.held.get() <= ENTRY_BYTES_MAX {
             return self.check_memory(0);
         }
         Err(Rejection::TooLarge(format!(
@@ -75,9 +73,7 @@ impl Effort {
     }
 
     pub(super) fn release(&self, bytes: usize) {
-        if let Some(held) = &self.held {
-            held.set(held.get().saturating_sub(bytes));
-        }
+        self.held.set(self.held.get().saturating_sub(bytes));
     }
 
     /// Counts work, and as much memory until the command ends.
@@ -101,10 +97,13 @@ impl Effort {
 
     /// Checks that the allowance has room for `more` bytes.
     pub(super) fn check_memory(&self, more: usize) -> Outcome<()> {
-        let held: usize = self.held.as_ref().map_or(0, Cell::get);
         self.allowance
-            .check(self.kept.get() + held + self.transient.get() + more)
+            .check(self.memory_bytes() + more)
             .map_err(Fault::Refused)
+    }
+
+    pub(super) fn memory_bytes(&self) -> usize {
+        self.kept.get() + self.held.get() + self.transient.get()
     }
 
     pub(super) fn work(&self, more: usize) -> Outcome<()> {

@@ -69,6 +69,7 @@ impl<'a> TypedKey<'a> {
         needs_all: bool,
     ) -> Outcome<TypedKey<'a>> {
         let kind = kind_of(lens.spec)?;
+        let needs_all: bool = needs_all && lens.level >= Level::ALLOWANCES;
         let (mut source, slot) = Source::open(space, lens, root, effort, now_ms, needs_all)?;
         let expires = slot.expires().map(|expires| expires.at);
         let mut fingerprint = view::fingerprint(&[(Path::root(), slot.clone())]);
@@ -77,6 +78,7 @@ impl<'a> TypedKey<'a> {
             string = source.string(slot);
             Box::<Members>::default()
         } else if lens.level < Level::ALLOWANCES {
+            source.choose_streaming()?;
             Box::new(Rendered::read(&source, kind, slot, &mut fingerprint)?)
         } else if source.choose_streaming()? {
             Box::new(Streamed::read(&source, &mut fingerprint)?)

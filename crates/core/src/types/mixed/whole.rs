@@ -8,7 +8,7 @@ use serde_json::{Value as Json, json};
 use super::element::{self, Edit, Element, Kind};
 use super::stream::{self, StreamId};
 use super::{index, names, numbers, position};
-use crate::extent::{Extent, Removals};
+use crate::extent::Removals;
 use crate::intent::{Refusal, Rejection};
 use crate::state::ReadState;
 use crate::types::bulk::BulkDrop;
@@ -166,7 +166,7 @@ pub(super) fn replace<S: ReadState>(keyed: &Keyed<'_, S>, whole: Option<&Whole>)
     let (mut writes, empty) = (Vec::new(), Slot::default());
     let mut bulk = BulkDrop::new(keyed.entry.level, keyed.state.bulk_deletes_min());
     let mut removals = Removals::new(keyed.entry.level, keyed.state.bulk_deletes_min());
-    let (total, mut fits) = (Extent::default(), Ok::<(), Rejection>(()));
+    let (total, mut fits) = (keyed.extent.for_removals(), Ok::<(), Rejection>(()));
     let mut write = |path: &Path, edit: &Edit, slot: &Slot| {
         if let Some(kind) = Kind::of(path)
             && fits.is_ok()

@@ -1,12 +1,17 @@
 //! A request that exceeds its memory allowance has no effect, and succeeds with a larger one.
 
-use atoll_core::intent::{Action, Intent, Rejection};
-use atoll_core::{Allowance, Level, UpdateDelete};
-use atoll_store::{Command, Outcome, Request};
+use std::sync::Arc;
+
+use atoll_core::expiry::Expiry;
+use atoll_core::intent::{Action, Intent, Precondition, Rejection};
+use atoll_core::{Allowance, Level, UpdateDelete, Value};
+use atoll_store::{Command, Outcome, Request, dry_run};
 
 use super::commands::{at, intent, ops, request};
 use super::engines::Kind;
-use super::large::{check_replay, map_fields, redis, regions_with};
+use super::large::{
+    check_replay, elements_left, expire, map_fields, numbers, redis, regions_with, stabilize,
+};
 use super::redis_clients::{Pair, batch};
 use super::regions::Regions;
 
@@ -70,6 +75,97 @@ fn level_nine_ignores_the_allowance() {
         write(&mut regions, 1, &redis("setrange a 2000000 x;get a")),
         Ok(())
     );
+}
+
+#[test]
+fn a_dry_run_counts_what_level_nine_loads_or_removes() {
+    let mut regions = regions_with(1, Level::NINTH, UpdateDelete::UpdateWins);
+    let elements = numbers(6000, 1).replace(' ', ",");
+    let one = |collection, action| vec![intent(collection, "k", action)];
+    let typed = |line| {
+        let mut batch = batch(line, 0);
+        Arc::make_mut(&mut batch.scope).database = "cache".parse().unwrap();
+        batch.intents()
+    };
+    for setup in [
+        one("s", ops(&format!(r#"{{"add": [{elements}]}}"#))),
+        one("m", ops(&format!(r#"{{"add": {{"f": [{elements}]}}}}"#))),
+        one("m", ops(&format!(r#"{{"put": {}}}"#, fields(0)))),
+        one("d", Action::Patch(fields(0).into())),
+        one("d", Action::Patch(fields(1).into())),
+        redis(&format!("sadd k {}", numbers(6000, 1))),
+    ] {
+        assert_eq!(write(&mut regions, 0, &setup), Ok(()));
+    }
+    let mut conditional = one("s", Action::Delete);
+    conditional[0].precondition = Some(Precondition::Absent);
+    let region = regions.seats[0].region();
+    let fits = |intents: &[Intent], mib| {
+        let (read, catalog) = (&**region.engine(), region.catalog());
+        !dry_run::is_needed(catalog, intents)
+            || dry_run::check(read, catalog, intents, at(3).millis(), Allowance(mib)).is_ok()
+    };
+    for large in [
+        conditional,
+        vec![intent("d", "new", Action::Patch(fields(0).into())); 2],
+        one("m", Action::Delete),
+        one("m", ops(r#"{"remove": ["f"]}"#)),
+        one("d", Action::Put(Value::json("{}".to_owned()))),
+        one("cache", Action::Delete),
+        redis("del k"),
+        redis("sunionstore copy k"),
+        redis("setrange a 600000 x;setrange b 600000 x"),
+        typed("sadd s:k a"),
+        typed("hset m:k a 1"),
+    ] {
+        assert!(!fits(&large, 1) && fits(&large, 32), "{large:?}");
+    }
+    for small in [
+        one("s", ops(r#"{"remove": [1]}"#)),
+        one("m", ops(r#"{"remove": ["0-1"]}"#)),
+        one("d", Action::Delete),
+        redis("sadd k a"),
+    ] {
+        assert!(fits(&small, 1), "{small:?}");
+    }
+}
+
+#[test]
+fn level_nine_expires_many_counters_in_path_order() {
+    let mut regions = regions_with(2, Level::NINTH, UpdateDelete::UpdateWins);
+    for part in 0..2 {
+        let mut counters = intent(
+            "m",
+            "k",
+            ops(&format!(r#"{{"increment": {}}}"#, fields(part))),
+        );
+        counters.expiry = Some(Expiry::After(10));
+        assert_eq!(write(&mut regions, 0, &[counters]), Ok(()));
+    }
+    let (region, later) = (regions.seats[0].region(), [map_fields("put", 1)]);
+    let check = |ms| {
+        dry_run::check(
+            &**region.engine(),
+            region.catalog(),
+            &later,
+            at(ms).millis(),
+            Allowance(1),
+        )
+    };
+    assert!(check(3).is_ok() && check(1000).is_err());
+    stabilize(&mut regions);
+    expire(&mut regions, 0, 1000);
+    let entry = atoll_core::wire::decode_entry(regions.frames(0).last().unwrap()).unwrap();
+    let writes = &entry.operations[0].writes;
+    assert_eq!(writes.len(), 18_001);
+    assert!(writes.is_sorted_by_key(|write| write.path().clone()));
+    assert_eq!(elements_left(&regions.seats[0]), 0);
+}
+
+/// A JSON object with 9,000 fields.
+fn fields(part: usize) -> String {
+    let fields = Vec::from_iter((0..9000).map(|n| format!(r#""{part}-{n}": 1"#)));
+    format!("{{{}}}", fields.join(","))
 }
 
 /// Also checks that a follower with other groups and little memory decides alike.

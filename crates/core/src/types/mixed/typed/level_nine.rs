@@ -1,6 +1,7 @@
 //! The members of a Set or Map below level 10: the whole key is rendered as JSON, and parsed again.
 //!
-//! Nodes of version 0.3.0 apply the same commands, so no result or size here may change.
+//! Nodes of version 0.3.0 apply the same commands, so no result or work count here may change. Memory is counted only for reads
+//! and dry runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,6 +16,12 @@ use crate::types::{self, FieldKind};
 use crate::view::{self, Answer};
 use crate::{Level, Path, Slot, Value};
 
+/// The peak memory for a member, and for a deleted one, beside the copies of its name and value.
+const MEMBER_BYTES: usize = 896;
+const DELETED_BYTES: usize = 448;
+const NAME_COPIES: usize = 6;
+const VALUE_COPIES: usize = 3;
+
 #[derive(Default)]
 pub(super) struct Rendered {
     /// By id.
@@ -23,6 +30,7 @@ pub(super) struct Rendered {
     /// A Set's elements by what they show: `1` and `"1"` are one member.
     spellings: BTreeMap<Bytes, Vec<Json>>,
     fields: BTreeMap<String, FieldKind>,
+    memory_bytes: usize,
 }
 
 impl Rendered {
@@ -34,10 +42,24 @@ impl Rendered {
         fingerprint: &mut u128,
     ) -> Outcome<Rendered> {
         let (mut slots, lens) = (vec![(Path::root(), root)], source.lens());
-        source.each_below(&Path::root(), &mut |path, slot| slots.push((path, slot)))?;
+        let (mut memory_bytes, mut fits): (usize, Outcome<()>) = (0, Ok(()));
+        source.pass_below(&Path::root(), &mut |path, slot| {
+            let bytes: usize = memory_for(&path, &slot);
+            memory_bytes += bytes;
+            if fits.is_ok() {
+                fits = source
+                    .reserve(bytes)
+                    .and(source.effort.check_memory(memory_bytes));
+                slots.push((path, slot));
+            }
+        })?;
+        // This error names the need of the whole key.
+        source.effort.check_memory(memory_bytes)?;
+        fits?;
         *fingerprint = view::fingerprint(&slots);
         let mut rendered = Rendered {
             fields: types::field_kinds(&lens, &slots),
+            memory_bytes,
             ..Rendered::default()
         };
         if let Answer::One(value) = types::answer(&lens, &slots) {
@@ -88,7 +110,7 @@ impl Listing for Rendered {
     }
 
     fn kept_bytes(&self) -> usize {
-        self.bytes()
+        self.memory_bytes
     }
 
     fn element(&self, _: &Source<'_>, id: &Bytes) -> Outcome<Option<Element>> {
@@ -105,6 +127,15 @@ impl Listing for Rendered {
 
     fn spellings(&self, _: &Source<'_>, name: &Bytes, _: Level) -> Outcome<Vec<Json>> {
         Ok(self.spellings.get(name).cloned().unwrap_or_default())
+    }
+}
+
+fn memory_for(path: &Path, slot: &Slot) -> usize {
+    let name_bytes: usize = path.as_bytes().len();
+    if element::is_live(slot) {
+        MEMBER_BYTES + NAME_COPIES * name_bytes + VALUE_COPIES * slot.held_bytes()
+    } else {
+        DELETED_BYTES + name_bytes + slot.held_bytes()
     }
 }
 

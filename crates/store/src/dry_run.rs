@@ -1,0 +1,204 @@
+//! Drafts a write on a snapshot, to check its memory before it is logged.
+//!
+//! Below level 10, apply must accept whatever a node of an earlier version accepts, so apply cannot enforce an [`Allowance`].
+//! A dry run is an estimate: it sees neither queued writes nor the effects of the request's earlier operations.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use atoll_core::entry::SETTLED_WRITE_BYTES;
+use atoll_core::expand::{Failure, expand};
+use atoll_core::expiry::parts::ExpiredKey;
+use atoll_core::extent::Extent;
+use atoll_core::intent::{Action, Intent, PARTS_MAX, Rejection};
+use atoll_core::state::{ReadState as _, SlotName};
+use atoll_core::types::mixed::Batch;
+use atoll_core::view::Lens;
+use atoll_core::{Allowance, DataType, Entry, ReplicaId, Timestamp};
+
+use crate::engine::Read;
+use crate::mixed::Space;
+use crate::transaction::{Limits, Transaction};
+use crate::{Catalog, StoreError, query};
+
+const LIMITS: Limits = Limits::of(8 << 20);
+/// Each operation finds its key unchanged, so repeats of a large key are only estimated after this much work.
+const REPEATED_WORK_MAX: usize = 256 << 20;
+/// The memory of decoded counter resets, relative to their bytes in an entry.
+const RESET_EXPANSION: usize = 6;
+
+/// The writes of one request to one key.
+#[derive(Default)]
+struct KeyWrites {
+    operations: usize,
+    /// Of the largest operation, because apply removes a slot only once.
+    removals: usize,
+    others: usize,
+    is_replaced: bool,
+}
+
+/// Whether the memory of a write can depend on stored data.
+#[must_use]
+pub fn is_needed(catalog: &Catalog, intents: &[Intent]) -> bool {
+    intents.iter().any(|intent| {
+        matches!(intent.action, Action::Redis(_)) || lens_to_check(catalog, intent).is_some()
+    })
+}
+
+/// Whether a write may load whole keys, so that its memory grows without limit with earlier writes.
+#[must_use]
+pub fn loads_whole_keys(catalog: &Catalog, intents: &[Intent]) -> bool {
+    intents
+        .first()
+        .is_some_and(|first| matches!(first.action, Action::Redis(_)))
+        && intents
+            .iter()
+            .filter_map(|intent| catalog.collections.get(&intent.collection))
+            .any(|spec| matches!(spec.data_type, DataType::Set | DataType::Map))
+}
+
+/// Checks that a write fits into `allowance`. Apply reports all other errors.
+///
+/// # Errors
+/// [`Rejection::NeedsMemory`].
+pub fn check(
+    read: &dyn Read,
+    catalog: &Catalog,
+    intents: &[Intent],
+    now_ms: u64,
+    allowance: Allowance,
+) -> Result<(), Rejection> {
+    let mut tx = Transaction::new(read, now_ms);
+    tx.limit(LIMITS, None);
+    if let Ok(Some(batch)) = Batch::of(intents) {
+        let space = Space::for_dry_run(&tx, catalog, allowance);
+        return memory_error(space.draft(&batch.scope, now_ms, |mut draft| {
+            batch.run(&mut draft)?;
+            draft.into_intents()
+        }));
+    }
+    memory_error(
+        query::applied(read)
+            .map_err(Failure::State)
+            .and_then(|applied| {
+                let now = Timestamp::from_millis(now_ms);
+                let entry = Entry::next(ReplicaId(0), &applied.vector, now, now, catalog.level);
+                let expired = check_expired(&tx, catalog, intents, now_ms, allowance)?;
+                check_operations(&tx, catalog, intents, &entry, &expired, allowance)
+            }),
+    )
+}
+
+/// Returns the expired keys, which apply removes with one entry before the write.
+fn check_expired(
+    tx: &Transaction<'_>,
+    catalog: &Catalog,
+    intents: &[Intent],
+    now_ms: u64,
+    allowance: Allowance,
+) -> Result<BTreeSet<SlotName>, Failure<StoreError>> {
+    let mut swept = BTreeSet::<SlotName>::new();
+    let (mut expired, mut reset_bytes) = (BTreeSet::<SlotName>::new(), 0_usize);
+    for intent in intents {
+        if lens_to_check(catalog, intent).is_none() {
+            continue;
+        }
+        let root = SlotName::root(&intent.collection, &intent.key);
+        let slot = tx.slot(&root).map_err(Failure::State)?;
+        if slot.expires().is_none_or(|expires| expires.at > now_ms) {
+            continue;
+        }
+        expired.insert(root.clone());
+        if intent.action != Action::Delete
+            && swept.insert(root.clone())
+            && let Some(key) = ExpiredKey::of(&root, &slot, None)
+        {
+            reset_bytes += key.size(tx).map_err(Failure::State)?.reset_bytes;
+            allowance.check(RESET_EXPANSION * reset_bytes)?;
+        }
+    }
+    Ok(expired)
+}
+
+/// Stops at the limits of an entry, as apply does.
+fn check_operations(
+    tx: &Transaction<'_>,
+    catalog: &Catalog,
+    intents: &[Intent],
+    entry: &Entry,
+    expired: &BTreeSet<SlotName>,
+    allowance: Allowance,
+) -> Result<(), Failure<StoreError>> {
+    let mut keys = BTreeMap::<SlotName, KeyWrites>::new();
+    let (total, mut repeated_work) = (Extent::default(), 0_usize);
+    for intent in intents {
+        let root = SlotName::root(&intent.collection, &intent.key);
+        let Some(lens) = lens_to_check(catalog, intent) else {
+            continue;
+        };
+        let is_expired: bool = expired.contains(&root);
+        let key: &mut KeyWrites = keys.entry(root).or_default();
+        key.operations += 1;
+        let (is_repeat, extent) = (key.operations > 1, Extent::within(allowance));
+        let is_first_replacement: bool = matches!(intent.action, Action::Put(_) | Action::Delete)
+            && !std::mem::replace(&mut key.is_replaced, true);
+        let is_counted: bool = !is_repeat || is_first_replacement;
+        if is_expired || (!is_counted && repeated_work > REPEATED_WORK_MAX) {
+            key.others += named_parts(intent);
+        } else {
+            // A condition that fails now can hold in apply.
+            let unconditional = Intent {
+                precondition: None,
+                condition: None,
+                ..intent.clone()
+            };
+            match expand(tx, lens, &unconditional, entry, &extent) {
+                Ok(operation) => {
+                    let removals: usize = operation
+                        .writes
+                        .stream()
+                        .filter(|write| write.deletes())
+                        .count();
+                    key.removals = key.removals.max(removals);
+                    key.others += operation.writes.len() - removals;
+                }
+                Err(error @ Failure::Rejected(Rejection::TooLarge(_))) if is_counted => {
+                    return Err(error);
+                }
+                failed @ Err(_) => memory_error(failed)?,
+            }
+        }
+        if is_repeat {
+            allowance.check(SETTLED_WRITE_BYTES * (key.removals + key.others))?;
+        }
+        if is_counted {
+            total.include(&extent)?;
+        } else {
+            repeated_work += extent.take_work();
+        }
+    }
+    Ok(())
+}
+
+/// About the number of fields and elements in an intent's JSON.
+fn named_parts(intent: &Intent) -> usize {
+    let parts = intent.action.payload().split(|byte| *byte == b',');
+    parts.take(PARTS_MAX).count()
+}
+
+/// The lens for an intent that changes a key of many slots.
+fn lens_to_check<'a>(catalog: &'a Catalog, intent: &Intent) -> Option<Lens<'a>> {
+    let lens: Lens<'a> = catalog.lens_to_write(&intent.collection)?;
+    let data_type = lens.spec.data_type;
+    let is_change: bool = matches!(
+        intent.action,
+        Action::Put(_) | Action::Patch(_) | Action::Touch | Action::Delete | Action::Ops(_)
+    );
+    (is_change && data_type.has_plain_keys() && !data_type.is_one_slot()).then_some(lens)
+}
+
+fn memory_error<T>(result: Result<T, Failure<StoreError>>) -> Result<(), Rejection> {
+    match result.err() {
+        Some(Failure::Rejected(error @ Rejection::NeedsMemory(_))) => Err(error),
+        Some(Failure::Rejected(_) | Failure::State(_)) | None => Ok(()),
+    }
+}
