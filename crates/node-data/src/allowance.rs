@@ -105,8 +105,8 @@ pub(crate) async fn run_reserved<T: Send + 'static>(
     receiver.await.ok()
 }
 
-/// Apply stops counting at the allowance, so the need is a lower bound. The largest allowance of a standard node exceeds the work
-/// limit of a Redis transaction and the largest entry together.
+/// Apply stops counting at the allowance, so the need is a lower bound. From level 10, the largest allowance of a standard node
+/// exceeds the work limit of a Redis transaction and the largest entry together.
 pub(crate) fn with_sufficient_limit(error: MemoryError) -> MemoryError {
     match error {
         MemoryError::NodeTooSmall {

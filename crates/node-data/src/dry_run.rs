@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use atoll_core::types::mixed::{Batch, Call};
 use atoll_core::{Allowance, CollectionName};
 use atoll_node_host::memory::{Pool, Reservation};
 use atoll_store::engine::{Budgeted, Read};
@@ -93,11 +94,17 @@ impl Data {
         if request.intents.len() > FEW_ITEMS || request.size() > SHORT_REQUEST_BYTES {
             return false;
         }
+        if let Ok(Some(batch)) = Batch::of(&request.intents)
+            && batch.calls.iter().any(Call::may_take_long)
+        {
+            return false;
+        }
         let now_ms: u64 = self.node().time().expiry_time();
         let check = |read: &dyn Read| {
             dry_run::check(read, catalog, &request.intents, now_ms, SHORT_ALLOWANCE)
         };
-        let attempt = || self.short_read(|read| Ok(Budgeted::attempt(read, None, check)));
+        let attempt =
+            || self.short_read(|read| Ok(Budgeted::attempt(read, self.work().deadline(), check)));
         let checked = self.0.record_loads.run_when_free(attempt).await;
         matches!(checked, Ok(Ok((Some(Ok(())), _))))
     }

@@ -9,19 +9,19 @@ use atoll_core::entry::SETTLED_WRITE_BYTES;
 use atoll_core::expand::{Failure, expand};
 use atoll_core::expiry::parts::ExpiredKey;
 use atoll_core::extent::Extent;
-use atoll_core::intent::{Action, Intent, PARTS_MAX, Rejection};
+use atoll_core::intent::{Action, Intent, Rejection};
 use atoll_core::state::{ReadState as _, SlotName};
 use atoll_core::types::mixed::Batch;
 use atoll_core::view::Lens;
 use atoll_core::{Allowance, DataType, Entry, ReplicaId, Timestamp};
 
-use crate::engine::Read;
+use crate::engine::{MemoryEngine, Read};
 use crate::mixed::Space;
 use crate::transaction::{Limits, Transaction};
 use crate::{Catalog, StoreError, query};
 
 const LIMITS: Limits = Limits::of(8 << 20);
-/// Each operation finds its key unchanged, so repeats of a large key are only estimated after this much work.
+/// Each operation finds its key unchanged, so after this much work, repeats of a large key are drafted on an empty key.
 const REPEATED_WORK_MAX: usize = 256 << 20;
 /// The memory of decoded counter resets, relative to their bytes in an entry.
 const RESET_EXPANSION: usize = 6;
@@ -128,6 +128,8 @@ fn check_operations(
     expired: &BTreeSet<SlotName>,
     allowance: Allowance,
 ) -> Result<(), Failure<StoreError>> {
+    let no_data = MemoryEngine::default();
+    let empty = Transaction::new(&no_data, entry.time.millis());
     let mut keys = BTreeMap::<SlotName, KeyWrites>::new();
     let (total, mut repeated_work) = (Extent::default(), 0_usize);
     for intent in intents {
@@ -142,30 +144,32 @@ fn check_operations(
         let is_first_replacement: bool = matches!(intent.action, Action::Put(_) | Action::Delete)
             && !std::mem::replace(&mut key.is_replaced, true);
         let is_counted: bool = !is_repeat || is_first_replacement;
-        if is_expired || (!is_counted && repeated_work > REPEATED_WORK_MAX) {
-            key.others += named_parts(intent);
+        let is_estimated: bool = !is_counted && repeated_work > REPEATED_WORK_MAX;
+        let state: &Transaction<'_> = if is_expired || is_estimated {
+            &empty
         } else {
-            // A condition that fails now can hold in apply.
-            let unconditional = Intent {
-                precondition: None,
-                condition: None,
-                ..intent.clone()
-            };
-            match expand(tx, lens, &unconditional, entry, &extent) {
-                Ok(operation) => {
-                    let removals: usize = operation
-                        .writes
-                        .stream()
-                        .filter(|write| write.deletes())
-                        .count();
-                    key.removals = key.removals.max(removals);
-                    key.others += operation.writes.len() - removals;
-                }
-                Err(error @ Failure::Rejected(Rejection::TooLarge(_))) if is_counted => {
-                    return Err(error);
-                }
-                failed @ Err(_) => memory_error(failed)?,
+            tx
+        };
+        // A condition that fails now can hold in apply.
+        let unconditional = Intent {
+            precondition: None,
+            condition: None,
+            ..intent.clone()
+        };
+        match expand(state, lens, &unconditional, entry, &extent) {
+            Ok(operation) => {
+                let removals: usize = operation
+                    .writes
+                    .stream()
+                    .filter(|write| write.deletes())
+                    .count();
+                key.removals = key.removals.max(removals);
+                key.others += operation.writes.len() - removals;
             }
+            Err(error @ Failure::Rejected(Rejection::TooLarge(_))) if is_counted => {
+                return Err(error);
+            }
+            failed @ Err(_) => memory_error(failed)?,
         }
         if is_repeat {
             allowance.check(SETTLED_WRITE_BYTES * (key.removals + key.others))?;
@@ -177,12 +181,6 @@ fn check_operations(
         }
     }
     Ok(())
-}
-
-/// About the number of fields and elements in an intent's JSON.
-fn named_parts(intent: &Intent) -> usize {
-    let parts = intent.action.payload().split(|byte| *byte == b',');
-    parts.take(PARTS_MAX).count()
 }
 
 /// The lens for an intent that changes a key of many slots.

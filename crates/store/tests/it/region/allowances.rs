@@ -131,6 +131,24 @@ fn a_dry_run_counts_what_level_nine_loads_or_removes() {
 }
 
 #[test]
+fn a_dry_run_counts_only_the_fields_of_patches_to_an_expired_document() {
+    let mut regions = regions_with(1, Level::NINTH, UpdateDelete::UpdateWins);
+    let patch = |json: String| intent("d", "k", Action::Patch(json.into()));
+    let mut expiring = patch(r#"{"a": 1}"#.to_owned());
+    expiring.expiry = Some(Expiry::After(10));
+    assert_eq!(write(&mut regions, 0, &[expiring]), Ok(()));
+    let region = regions.seats[0].region();
+    let fits = |json: String| {
+        let (read, now_ms) = (&**region.engine(), at(1000).millis());
+        let intents = vec![patch(json); 2];
+        dry_run::check(read, region.catalog(), &intents, now_ms, Allowance(1)).is_ok()
+    };
+    let list = numbers(9000, 1).replace(' ', ",");
+    assert!(fits(format!(r#"{{"text": "{list}", "array": [{list}]}}"#)));
+    assert!(!fits(fields(0)));
+}
+
+#[test]
 fn level_nine_expires_many_counters_in_path_order() {
     let mut regions = regions_with(2, Level::NINTH, UpdateDelete::UpdateWins);
     for part in 0..2 {
