@@ -125,7 +125,7 @@ impl<'a> Batch<'a> {
         } else if retries {
             let database: &Database = self.database;
             let attempt = || database.write(changes.clone()).boxed();
-            Retry::default().run(attempt).await?
+            Retry::step(attempt).await?
         } else {
             self.database.write(changes).await?
         };

@@ -11,7 +11,7 @@ use futures_util::FutureExt as _;
 use atoll_api::http::Reason;
 use atoll_core::revisions::keys::{self, Kind, Name};
 use atoll_core::revisions::{self, Answer, Body, Edit, Head, Order, Upload};
-use atoll_core::{CollectionName, Key};
+use atoll_core::{CollectionName, Key, VersionVector};
 use atoll_store::engine::Read;
 use atoll_store::revisions::{Reader, first_key};
 use atoll_store::{StoreError, query};
@@ -36,6 +36,9 @@ const ATTACHMENT_BYTES: usize = 256;
 struct Page {
     name: Name,
     was_created: bool,
+    exists: bool,
+    /// The entries that deletes of the database have removed. Every delete changes this vector.
+    emptied: VersionVector,
     documents: Vec<Differing>,
     /// Whether the database itself was created, deleted or compacted by a write that the restore leaves alone.
     is_newer: bool,
@@ -63,7 +66,7 @@ impl Restore {
         writing: &mut WritingBack,
     ) -> Result<(), Failure> {
         let prefix = Bytes::from(self.request.prefix.clone().unwrap_or_default());
-        let (mut from, mut current) = (prefix.to_vec(), None::<(Name, bool)>);
+        let (mut from, mut current) = (prefix.to_vec(), None::<(Name, VersionVector, bool)>);
         while let Some(page) = self.read_page(past, collection, &prefix, from).await? {
             let bytes: usize = page
                 .documents
@@ -72,13 +75,14 @@ impl Restore {
                 .map(edit_bytes)
                 .sum();
             let _memory = self.data.memory().charge(Pool::Reads, EDIT_COPIES * bytes);
-            // Its own first write would make the database look newer.
-            let known = current.take().filter(|(name, _)| *name == page.name);
+            // The restore's own first write makes the database look newer, but only a client deletes it.
+            let known = current.take().filter(|(name, ..)| *name == page.name);
             let is_newer = match known {
-                Some((_, is_newer)) => is_newer,
+                Some((_, emptied, is_newer)) => is_newer || emptied != page.emptied,
                 None => page.is_newer || past.later.contains(collection, page.name.key())?,
             };
-            (from, current) = (page.next.clone(), Some((page.name.clone(), is_newer)));
+            from = page.next.clone();
+            current = Some((page.name.clone(), page.emptied.clone(), is_newer));
             Box::pin(self.write_page(past, collection, Page { is_newer, ..page }, writing)).await?;
             self.job.note(&writing.restored[collection]);
         }
@@ -136,13 +140,13 @@ impl Restore {
             collection: collection.clone(),
             name: page.name.clone(),
         };
-        // Where it exists, this writes nothing.
-        if !due.is_empty() || (page.was_created && !page.is_newer && !self.request.plan) {
+        let is_due: bool =
+            !due.is_empty() || (page.was_created && !page.is_newer && !self.request.plan);
+        // A database that a client has deleted since the page was read must stay deleted.
+        if is_due && !page.exists {
             let create = revisions::Change::Order(Order::Create.into());
             let changes = vec![(page.name.key().clone(), create)];
-            Retry::default()
-                .run(|| database.write(changes.clone()).boxed())
-                .await?;
+            Retry::step(|| database.write(changes.clone()).boxed()).await?;
         }
         let mut batch = Batch::retrying(&database);
         for (number, one) in due.iter_mut().enumerate() {
@@ -251,6 +255,8 @@ fn page(
     }
     Ok(Some(Page {
         was_created: then.totals.database.is_created && !now.totals.database.is_created,
+        exists: now.totals.exists(),
+        emptied: now.totals.database.emptied.clone(),
         documents,
         is_newer: newer.is_in(&query::slots(states[1], collection, name.key())?),
         name,

@@ -197,9 +197,12 @@ impl Restore {
             }
             if self.request.mode == RestoreMode::AsOf && !self.request.plan {
                 let prefix = self.request.prefix.as_deref().unwrap_or_default();
-                self.data
-                    .cancel_reachable_pops(collection, prefix, None)
-                    .await?;
+                let cancel = || {
+                    self.data
+                        .cancel_reachable_pops(collection, prefix, None)
+                        .boxed()
+                };
+                Retry::step(cancel).await?;
             }
             let mut start = Some(Bytes::new());
             while let Some(from) = start {
@@ -349,7 +352,7 @@ impl Restore {
             }
             .boxed()
         };
-        Ok(Retry::default().run(attempt).await?)
+        Ok(Retry::step(attempt).await?)
     }
 
     async fn restore_page(

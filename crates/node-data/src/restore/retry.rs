@@ -20,42 +20,57 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 /// Retries for up to [`TIMEOUT`]. Clones share one timeout for errors that reject a key, so that waits do not add up over keys.
 ///
-/// A step whose failure would end the restore, or leave a key partly restored, uses its own instance.
+/// A write whose failure would leave a key partly restored uses its own instance.
 #[derive(Clone, Default)]
 pub(crate) struct Retry {
     has_timed_out: Arc<AtomicBool>,
 }
 
 impl Retry {
-    pub(crate) async fn run<'a, T>(
+    /// For a step whose failure ends the restore.
+    pub(crate) async fn step<'a, T>(
+        attempt: impl FnMut() -> BoxFuture<'a, Result<T, DataError>>,
+    ) -> Result<T, DataError> {
+        Retry::default().run(is_rejection, attempt).await
+    }
+
+    /// `rejects_key` selects the errors after which the caller continues with other keys.
+    pub(super) async fn run<'a, T>(
         &self,
+        rejects_key: fn(&DataError) -> bool,
         mut attempt: impl FnMut() -> BoxFuture<'a, Result<T, DataError>>,
     ) -> Result<T, DataError> {
         let deadline: Instant = Instant::now() + TIMEOUT;
-        while Instant::now() < deadline {
-            match attempt().await {
-                Err(error) if self.waits_for(&error) => {}
+        loop {
+            let error: DataError = match attempt().await {
+                Err(error) if is_temporary(&error) => error,
                 result => return result,
+            };
+            let is_late: bool = Instant::now() >= deadline;
+            let has_timed_out: bool =
+                rejects_key(&error) && self.has_timed_out.fetch_or(is_late, Ordering::Relaxed);
+            if is_late || has_timed_out {
+                return Err(error);
             }
             tokio::time::sleep(PAUSE).await;
         }
-        self.has_timed_out.store(true, Ordering::Relaxed);
-        attempt().await
     }
+}
 
-    fn waits_for(&self, error: &DataError) -> bool {
-        if affects_only_key(error) {
-            let reason: Reason = error.reason();
-            // Only another region can accept the write of a draining one.
-            return reason.is_retryable()
-                && reason != Reason::Draining
-                && !self.has_timed_out.load(Ordering::Relaxed);
-        }
-        matches!(
-            error,
-            DataError::Memory(MemoryError::Busy) | DataError::Write(WriteError::Overloaded)
-        )
+fn is_temporary(error: &DataError) -> bool {
+    if affects_only_key(error) {
+        let reason: Reason = error.reason();
+        // Only another region can accept the write of a draining one.
+        return reason.is_retryable() && reason != Reason::Draining;
     }
+    matches!(
+        error,
+        DataError::Memory(MemoryError::Busy) | DataError::Write(WriteError::Overloaded)
+    )
+}
+
+pub(super) fn is_rejection(error: &DataError) -> bool {
+    matches!(error, DataError::Write(WriteError::Rejected(_)))
 }
 
 /// Whether nothing was written, and other keys may succeed. A text that never fits a worker also causes `FunctionsBusy`.
@@ -87,7 +102,7 @@ mod tests {
         error: fn() -> DataError,
     ) -> (&'static str, usize) {
         let mut attempts = 0;
-        let result = retry.run(|| {
+        let result = retry.run(affects_only_key, || {
             attempts += 1;
             std::future::ready((attempts > count).then_some(()).ok_or_else(error)).boxed()
         });
@@ -121,6 +136,16 @@ mod tests {
             assert_eq!(fail_first(&retry, 99, busy).await, ("job failed", 61));
             assert_eq!(fail_first(&retry, 3, busy).await, ("restored", 4));
         }
+        assert_eq!(fail_first(&retry, 3, home_away).await, ("restored", 4));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_write_waits_for_busy_functions_after_the_shared_timeout() {
+        let retry = Retry::default();
+        assert_eq!(fail_first(&retry, 99, home_away).await.0, "key rejected");
+        let mut results = vec![Ok(()), Err(DataError::FunctionsBusy)];
+        let attempt = || std::future::ready(results.pop().unwrap()).boxed();
+        assert!(retry.run(is_rejection, attempt).await.is_ok());
     }
 
     #[tokio::test(start_paused = true)]

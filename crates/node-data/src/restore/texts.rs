@@ -69,7 +69,9 @@ impl Restore {
             let applied = self.data.node().vector();
             let compared = writing
                 .retry
-                .run(|| self.compare_text(past, &text).boxed())
+                .run(retry::affects_only_key, || {
+                    self.compare_text(past, &text).boxed()
+                })
                 .await;
             let Difference {
                 change,

@@ -13,7 +13,7 @@ use atoll_core::{CollectionName, Key, Level, VersionVector};
 
 use super::large_keys;
 use super::recheck::{self, Observed, Verdict};
-use super::retry::Retry;
+use super::retry::{Retry, is_rejection};
 use super::reverting::Change;
 use crate::{Data, DataError, Write};
 use atoll_node_host::memory::{Pool, Reservation};
@@ -300,7 +300,7 @@ fn may_wait(why: &Rejection) -> bool {
 }
 
 pub(super) async fn send(data: &Data, retry: &Retry, write: Write) -> Result<Sent, Failure> {
-    let sent = retry.run(|| {
+    let sent = retry.run(is_rejection, || {
         data.write(write.clone())
             .map(|outcome| outcome.result)
             .boxed()

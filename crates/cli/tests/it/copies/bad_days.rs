@@ -259,6 +259,35 @@ async fn texts_and_databases_come_back_into_the_running_store() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_database_that_is_deleted_during_a_restore_stays_deleted() {
+    let bucket = Bucket::start("file").unwrap();
+    let store = Store::start(&archived(&bucket, "", &[("notes", "type: Revisions")])).await;
+    store.ok("eu PUT /couch/notes/ann").await;
+    for page in 0..10 {
+        let docs = Vec::from_iter((0..500).map(|n| json!({"_id": format!("{page}-{n}")})));
+        let docs = json!({"docs": docs});
+        store
+            .ok(&format!("eu POST /couch/notes/ann/_bulk_docs {docs}"))
+            .await;
+    }
+    store
+        .play("atoll backup create good\n eu DELETE /couch/notes/ann")
+        .await;
+    let asked = json!({"name": "undo", "collections": ["notes"], "backup": "good"});
+    let line = format!("eu POST /v1/admin/restores?once=undo {asked}");
+    store.ok(&line).await;
+    until("the restore has created the database", async || {
+        (store.ask("eu DELETE /couch/notes/ann").await.status == 200).then_some(())
+    })
+    .await;
+    until("the restore is complete", async || {
+        (store.ok(&line).await["state"] == "Complete").then_some(())
+    })
+    .await;
+    store.play("eu GET /couch/notes/ann => 404").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_restore_waits_for_an_unreachable_home_region() {
     let bucket = Bucket::start("file").unwrap();
     let homed = "type: Register, writes: {at: Home, home: {regions: [ap]}}";
