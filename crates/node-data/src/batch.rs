@@ -26,7 +26,7 @@ pub struct Batch<'a> {
     edits: usize,
     bytes: usize,
     answers: Vec<(usize, Answer)>,
-    retries: bool,
+    is_restore: bool,
 }
 
 impl<'a> Batch<'a> {
@@ -39,14 +39,14 @@ impl<'a> Batch<'a> {
             edits: 0,
             bytes: 0,
             answers: Vec::new(),
-            retries: false,
+            is_restore: false,
         }
     }
 
-    /// For a restore, which has no client that could repeat a write.
-    pub(crate) fn retrying(database: &'a Database) -> Self {
+    /// Retries after temporary errors, and reports a deleted database for each edit, because a failed restore is repeated whole.
+    pub(crate) fn for_restore(database: &'a Database) -> Self {
         Batch {
-            retries: true,
+            is_restore: true,
             ..Batch::new(database)
         }
     }
@@ -111,10 +111,10 @@ impl<'a> Batch<'a> {
             chunks: mut changes,
             documents,
             answers,
-            retries,
+            is_restore,
             ..
         } = std::mem::replace(self, Batch::new(self.database));
-        self.retries = retries;
+        self.is_restore = is_restore;
         let mut numbers = Vec::new();
         for (key, edits, own) in documents {
             changes.push((key, Change::Edits(edits)));
@@ -122,14 +122,14 @@ impl<'a> Batch<'a> {
         }
         let new = if changes.is_empty() {
             Vec::new()
-        } else if retries {
+        } else if is_restore {
             let database: &Database = self.database;
             let attempt = || database.write(changes.clone()).boxed();
             Retry::step(attempt).await?
         } else {
             self.database.write(changes).await?
         };
-        if new.contains(&Answer::NoDatabase) {
+        if !is_restore && new.contains(&Answer::NoDatabase) {
             return Err(DataError::NoDatabase);
         }
         self.answers = answers;

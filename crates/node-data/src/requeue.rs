@@ -125,15 +125,14 @@ impl Data {
             // A follower's listing must include the elements that have returned by now.
             Box::pin(self.catch_up()).await?;
         }
-        for outcome in outcomes {
+        outcomes
+            .into_iter()
+            .filter_map(|outcome| outcome.result.err())
             // A change of the deciding region cancels the pops too.
-            if let Err(error) = outcome.result
-                && error.reason() != Reason::NotInForce
-            {
-                return Err(error);
-            }
-        }
-        Ok(())
+            .filter(|error| error.reason() != Reason::NotInForce)
+            // A caller that skips unreachable regions must still see the errors of the others.
+            .min_by_key(is_unreachable)
+            .map_or(Ok(()), Err)
     }
 
     /// Like [`Data::cancel_pops`], but skips unreachable home regions. A requeue there is a concurrent push.
@@ -145,12 +144,7 @@ impl Data {
     ) -> Result<(), DataError> {
         let has_homes = self.catalog().claims.homes(self.replica(), name).is_some();
         match Box::pin(self.cancel_pops(name, prefix, within)).await {
-            Err(error)
-                if has_homes
-                    && matches!(error.reason(), Reason::HomeAway | Reason::OutcomeUnknown) =>
-            {
-                Ok(())
-            }
+            Err(error) if has_homes && is_unreachable(&error) => Ok(()),
             result => result,
         }
     }
@@ -202,4 +196,8 @@ impl Data {
         let ((), vector) = self.snapshot(|_| Ok(()))?;
         self.reach(&vector, PUBLISHED_TIMEOUT).await
     }
+}
+
+fn is_unreachable(error: &DataError) -> bool {
+    matches!(error.reason(), Reason::HomeAway | Reason::OutcomeUnknown)
 }

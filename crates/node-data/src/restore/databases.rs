@@ -148,7 +148,7 @@ impl Restore {
             let changes = vec![(page.name.key().clone(), create)];
             Retry::step(|| database.write(changes.clone()).boxed()).await?;
         }
-        let mut batch = Batch::retrying(&database);
+        let mut batch = Batch::for_restore(&database);
         for (number, one) in due.iter_mut().enumerate() {
             for mut edit in std::mem::take(&mut one.edits) {
                 for attachment in &mut edit.body.attachments {

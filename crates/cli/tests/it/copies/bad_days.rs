@@ -280,10 +280,11 @@ async fn a_database_that_is_deleted_during_a_restore_stays_deleted() {
         (store.ask("eu DELETE /couch/notes/ann").await.status == 200).then_some(())
     })
     .await;
-    until("the restore is complete", async || {
-        (store.ok(&line).await["state"] == "Complete").then_some(())
+    let job = until("the restore has ended", async || {
+        Some(store.ok(&line).await).filter(|job| job["state"] != "Running")
     })
     .await;
+    assert_eq!(job["state"], "Complete", "{job}");
     store.play("eu GET /couch/notes/ann => 404").await;
 }
 
