@@ -122,6 +122,9 @@ impl<'a> Batch<'a> {
         }
         let new = if changes.is_empty() {
             Vec::new()
+        } else if matches!(answers.last(), Some((_, Answer::NoDatabase))) {
+            // The rest must not reach a new database of the same name.
+            vec![Answer::NoDatabase; numbers.len()]
         } else if is_restore {
             let database: &Database = self.database;
             let attempt = || database.write(changes.clone()).boxed();

@@ -253,9 +253,14 @@ fn page(
             documents.push(one);
         }
     }
+    // A database also exists if documents have survived a concurrent delete, which only the index shows.
+    let exists: bool = match Reader::open(states[1], collection, name.clone()) {
+        Err(StoreError::Indexing) => now.totals.database.is_created,
+        reader => reader?.is_some(),
+    };
     Ok(Some(Page {
         was_created: then.totals.database.is_created && !now.totals.database.is_created,
-        exists: now.totals.exists(),
+        exists,
         emptied: now.totals.database.emptied.clone(),
         documents,
         is_newer: newer.is_in(&query::slots(states[1], collection, name.key())?),
