@@ -71,6 +71,17 @@ impl Group {
         let metrics = self.raft.metrics();
         !self.is_deposed() && has_taken_over(&metrics.borrow_watched())
     }
+
+    /// Waits for [`Group::has_taken_over`]. Returns `false` once this node does not lead, or has lost its quorum.
+    pub async fn await_takeover(&self) -> bool {
+        let mut changes = self.raft.metrics();
+        while !self.has_taken_over() {
+            if !self.leads() || self.is_cut_off() || changes.changed().await.is_err() {
+                return false;
+            }
+        }
+        true
+    }
 }
 
 /// An entry of a later leader counts as all that was found: it took the place of what had not been committed.

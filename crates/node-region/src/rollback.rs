@@ -34,9 +34,25 @@ use atoll_node_host::host::Host;
 use atoll_node_raft::Proposal;
 use atoll_node_raft::write_error::WriteError;
 
-/// Longest wait for a peer before the first write, from when this node came to lead: only leaders are linked.
+/// Longest wait for a peer before the first write. Counted from when the new leader has applied its log, because links open only then.
 const HEARS_WITHIN: Duration = Duration::from_secs(1);
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(200);
+
+/// Since when a condition has held, as far as it was observed.
+#[derive(Default)]
+struct Since(Mutex<Option<Instant>>);
+
+impl Since {
+    fn observe(&self, holds: bool) {
+        let mut since = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        *since = holds.then(|| since.unwrap_or_else(Instant::now));
+    }
+
+    fn elapsed(&self) -> Duration {
+        let since = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        since.map_or(Duration::ZERO, |since| since.elapsed())
+    }
+}
 
 /// Whether this region has all that it ever wrote, as far as known.
 pub(crate) struct RollbackCheck {
@@ -47,8 +63,8 @@ pub(crate) struct RollbackCheck {
     was_asked_for: AtomicBool,
     /// Whether a region that gets no link, because it has forked, holds nothing of this one that it lacks.
     is_confirmed_by_stamps: AtomicBool,
-    /// Since when this node leads, as far as noticed.
-    leads_since: Mutex<Option<Instant>>,
+    leads_since: Since,
+    has_links_since: Since,
     /// What this node has found, and of which incarnation; the region's log is told.
     found: Mutex<Option<(ReplicaId, RolledBack)>>,
     /// Whether the region lacked entries of others that it had confirmed, when this node last looked.
@@ -70,7 +86,8 @@ impl RollbackCheck {
             members: Arc::clone(members),
             was_asked_for: AtomicBool::default(),
             is_confirmed_by_stamps: AtomicBool::default(),
-            leads_since: Mutex::default(),
+            leads_since: Since::default(),
+            has_links_since: Since::default(),
             found: Mutex::default(),
             is_behind: AtomicBool::default(),
             suspicion: Suspicion::default(),
@@ -81,24 +98,9 @@ impl RollbackCheck {
         self.found.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Notes whether this node leads. Answers how long it has done so.
-    fn has_led(&self, leads: bool) -> Duration {
-        let mut since = self
-            .leads_since
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
-        *since = leads.then(|| since.unwrap_or_else(Instant::now));
-        drop(since);
-        self.led_for()
-    }
-
     /// How long this node has led, as far as noticed.
     pub(crate) fn led_for(&self) -> Duration {
-        let since = self
-            .leads_since
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
-        since.map_or(Duration::ZERO, |since| since.elapsed())
+        self.leads_since.elapsed()
     }
 
     /// What was found to be missing of this region's own entries, if something was.
@@ -147,7 +149,9 @@ impl RollbackCheck {
     /// Whether the store may write an entry of its own accord. Unlike a client's write, that can wait until it is certain
     /// that no dot is used again: until some other member was heard.
     pub(crate) fn is_sure_of_its_past(&self) -> bool {
-        let is_alone = self.raft.catalog().regions.present().count() == 1;
+        // The rest of a new leader's log may admit other regions.
+        let is_replaying = self.raft.group.leads() && !self.raft.group.has_taken_over();
+        let is_alone = !is_replaying && self.raft.catalog().regions.present().count() == 1;
         let has_heard = self.peers.knowledge().hears_of_others()
             || self.is_confirmed_by_stamps.load(Ordering::Relaxed);
         (is_alone || has_heard)
@@ -159,7 +163,9 @@ impl RollbackCheck {
 
     /// Before the first write: waits a moment for a peer, if there ever were any, and for what it holds.
     pub(crate) async fn ask_for_the_past(&self) {
-        if self.was_asked_for.load(Ordering::Relaxed) || !self.raft.group.leads() {
+        if self.was_asked_for.load(Ordering::Relaxed)
+            || !Box::pin(self.raft.group.await_takeover()).await
+        {
             return;
         }
         let catalog = self.raft.catalog();
@@ -169,7 +175,8 @@ impl RollbackCheck {
             let testing = self.host.config.testing.as_ref();
             let within = testing.and_then(|testing| testing.peers_heard_within_ms);
             let within = within.map_or(HEARS_WITHIN, Duration::from_millis);
-            let left = within.saturating_sub(self.has_led(true));
+            self.has_links_since.observe(true);
+            let left = within.saturating_sub(self.has_links_since.elapsed());
             let heard = revision.wait_for(|_| self.peers.knowledge().hears_of_others());
             let _ = Box::pin(tokio::time::timeout(left, heard)).await;
             Box::pin(self.look_back()).await;
@@ -341,7 +348,10 @@ pub(crate) async fn watch(inner: Arc<RollbackCheck>) {
     loop {
         chores::rest(LOOKED_AT_EVERY).await;
         let leads = inner.raft.group.leads();
-        inner.has_led(leads);
+        inner.leads_since.observe(leads);
+        inner
+            .has_links_since
+            .observe(inner.raft.group.has_taken_over());
         if leads && inner.raft.published.rolled_back().is_none() {
             inner.look_back().await;
         }

@@ -110,7 +110,7 @@ pub(crate) async fn watch(inner: Arc<OtherStores>) {
         let let_go = inner
             .members
             .let_go(&catalog)
-            .filter(|_| inner.raft.group.leads());
+            .filter(|_| inner.raft.group.has_taken_over());
         let asked = let_go.map(|member| Box::pin(inner.ask_for_its_side(member)));
         let mut found = BTreeMap::from_iter(join_all(asked).await.into_iter().flatten());
         found.retain(|_, _| inner.raft.replica() == me);

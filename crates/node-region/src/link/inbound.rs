@@ -119,7 +119,9 @@ impl Inbound {
         let mut progress = self.node.raft.published.progress();
         let mut led = false;
         loop {
-            let leads = *self.leads.borrow_and_update() && !self.node.raft.is_restoring();
+            let is_elected = *self.leads.borrow_and_update();
+            let is_replaying = is_elected && !self.has_current_state();
+            let leads = is_elected && !is_replaying && !self.node.raft.is_restoring();
             if self.follow_incarnation() || leads != led {
                 led = leads;
                 self.take_over(leads);
@@ -159,10 +161,16 @@ impl Inbound {
                     }
                 }
                 changed = self.leads.changed() => if changed.is_err() { return },
+                true = self.node.raft.group.await_takeover(), if is_replaying => {}
                 () = tokio::time::sleep(sleep) => self.note_applied(),
             }
             self.tick();
         }
+    }
+
+    /// Whether this leader has applied its log. Links wait for that, because stamps of an older state would hide a rollback.
+    fn has_current_state(&self) -> bool {
+        self.node.raft.group.has_taken_over()
     }
 
     /// Whether the region has begun anew, or finished its copy: links start over then.
@@ -212,7 +220,7 @@ impl Inbound {
 
     /// Has links come and go, if this node leads.
     pub(super) fn supervise(&mut self) {
-        if !*self.leads.borrow() {
+        if !*self.leads.borrow() || !self.has_current_state() {
             return;
         }
         let changes = self.pulls.supervise();

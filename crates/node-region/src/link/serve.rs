@@ -64,6 +64,14 @@ async fn converse(
     let mut receiver = Box::<Receiver<Upstream>>::default();
     let mut sender = Box::<Sender>::default();
     let mut encoder = Encoder::new();
+    // Stamps of an outdated state would hide a rollback.
+    tokio::select! {
+        biased;
+        leads = node.raft.group.await_takeover() => if !leads {
+            return Err("this node no longer leads the region".into());
+        },
+        () = frames.closed() => return Ok(()),
+    }
     let incarnation = node.raft.published.incarnation();
     if node.raft.is_restoring() {
         return Err("this region is being restored from an archive".into());

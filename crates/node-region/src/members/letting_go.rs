@@ -41,7 +41,8 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
         }
         let (now, catalog) = (inner.host.clock.elapsed(), inner.catalog());
         let is_active = catalog.regions.state(inner.replica()) == Some(MemberState::Active);
-        if !inner.raft.group.leads() || !is_active || catalog.level < Level::REJOINING {
+        // Every region seems silent until this leader opens its links.
+        if !inner.raft.group.has_taken_over() || !is_active || catalog.level < Level::REJOINING {
             silence = Silence::new(now);
             continue;
         }

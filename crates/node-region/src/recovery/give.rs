@@ -266,10 +266,10 @@ impl StateServer {
     }
 
     fn check_is_admitted_leader(&self) -> Result<(), NotGiven> {
-        let catalog = self.raft.catalog();
-        if !self.raft.group.leads() {
+        if !self.raft.group.has_taken_over() {
             return Err(NotGiven::NotLeading);
         }
+        let catalog = self.raft.catalog();
         if catalog.level < Level::STATE_TRANSFER
             || self.raft.published.retained().backfill.is_some()
         {

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
 
 mod access_replay;
+mod rollback_after_crash;
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -36,11 +37,14 @@ struct Slow {
     inner: MemoryEngine,
     appends: Arc<AtomicU64>,
     copies: AtomicU64,
+    has_fast_copies: bool,
     is_held: AtomicBool,
     /// Reads that wait, and those that waited in vain.
     waiting: AtomicU64,
     in_vain: AtomicU64,
     syncs_hang: AtomicBool,
+    /// Whether changes of keys hang in apply.
+    applies_hang: AtomicBool,
     /// Whether queries of the file system hang.
     queries_hang: AtomicBool,
 }
@@ -128,6 +132,9 @@ impl Engine for Slow {
     }
 
     fn commit(&self, batch: &Batch) -> Result<(), EngineError> {
+        if batch.touches(Family::State) {
+            self.block_while(&self.applies_hang);
+        }
         self.inner.commit(batch)
     }
 
@@ -143,6 +150,9 @@ impl Engine for Slow {
 
     fn checkpoint(&self) -> Result<Arc<dyn Read>, EngineError> {
         self.copies.fetch_add(1, Ordering::Relaxed);
+        if self.has_fast_copies {
+            return self.inner.checkpoint();
+        }
         Ok(Arc::new(SlowCopy {
             inner: self.inner.checkpoint()?,
             appends: Arc::clone(&self.appends),
