@@ -147,7 +147,8 @@ impl<'a, S: ReadState> Edit<'a, S> {
 
     fn object(&mut self, field: &Field<'_>, wanted: &Fields) -> Result<(), Failure<S::Error>> {
         let winner = view::choose_among(&self.keyed.lens, field.versions()).winner;
-        let is_shown = winner.is_some_and(|v| v.content == Content::Object);
+        let is_shown =
+            winner.is_some_and(|v| v.content == Content::Object) && !self.has_removed(field);
         let births = if is_shown {
             births_of(field.versions())
         } else {
@@ -175,6 +176,14 @@ impl<'a, S: ReadState> Edit<'a, S> {
             self.writes.pop();
         }
         Ok(())
+    }
+
+    /// Whether an earlier operation of this entry has deleted the object, or replaced it with a value. The next version overwrites
+    /// that one, so continuing an object that won against it would undo the removal without a ledger row.
+    fn has_removed(&self, field: &Field<'_>) -> bool {
+        let entry = self.keyed.entry;
+        let is_removal = |v: &Version| v.dot == entry.dot && v.content != Content::Object;
+        entry.level >= Level::DELETED_FIELDS && field.slot.siblings.iter().any(is_removal)
     }
 
     /// Writes into an object that is there.

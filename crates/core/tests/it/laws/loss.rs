@@ -4,15 +4,18 @@
 use std::collections::BTreeMap;
 
 use atoll_core::DataType;
+use atoll_core::intent::Action;
 use atoll_core::state::{LedgerRow, SlotName};
 use atoll_core::view::{choose, shows_object};
-use atoll_core::{Content, Dot, Level, Slot, types};
+use atoll_core::{Content, Dot, Level, Policy, Slot, UpdateDelete, types};
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseResult;
+use serde_json::json;
 
-use crate::support::history::{History, Variety, World, key};
+use super::document::{patch, put, shown, write};
+use crate::support::history::{History, Variety, World, key, spec};
 use crate::support::law;
-use crate::support::oracle::Oracle;
+use crate::support::oracle::{Oracle, Written};
 use crate::support::replica::Replica;
 
 /// The siblings of every slot are exactly the versions that no other write had seen.
@@ -149,44 +152,102 @@ fn what_a_map_hides_has_a_row() {
 
 /// At every level, by what readers get: a value is shown, or a write that had seen it took or hid it, or the ledger has
 /// a row of it, or of a write that had seen it in an object above.
+fn what_is_not_shown_was_seen_or_has_a_row(history: &History) -> TestCaseResult {
+    let world = World::settled(history);
+    let (replica, oracle) = (&world.replicas[0], Oracle::of(&world.entries()));
+    for version in oracle.standing().into_values() {
+        let Content::Value(value) = &version.content else {
+            continue;
+        };
+        let slots = replica.slots(&world.spec.name, &version.at.key);
+        let mut shown = types::siblings(&world.lens(), &slots)
+            .into_iter()
+            .filter_map(|s| s.value);
+        let is_shown = shown.any(|all| {
+            all.data
+                .windows(value.data.len())
+                .any(|part| part == value.data)
+        });
+        let above = version.at.path.above();
+        let has_row_above = oracle.versions.iter().any(|mark| {
+            mark.at.key == version.at.key
+                && above.contains(&mark.at.path)
+                && (mark.dot == version.dot || mark.context.covers(version.dot))
+                && in_ledger(replica, &mark.at, mark.dot)
+        });
+        prop_assert!(
+            is_shown
+                || has_row_above
+                || in_ledger(replica, &version.at, version.dot)
+                || oracle.hiders_of(version).next().is_some()
+                || is_overwritten_delete_of(&world, version),
+            "{version:?}"
+        );
+    }
+    Ok(())
+}
+
 #[test]
 fn what_a_document_does_not_show_was_seen_or_has_a_row() {
+    let law = what_is_not_shown_was_seen_or_has_a_row;
+    law::holds_among(Variety::UNIQUE_VALUES, DataType::Document, None, law);
+}
+
+#[test]
+fn what_a_document_of_level_ten_does_not_show_was_seen_or_has_a_row() {
+    let law = what_is_not_shown_was_seen_or_has_a_row;
     law::holds_among(
-        Variety::UNIQUE_VALUES,
+        Variety::UNIQUE_VALUES.at(Level::TENTH),
         DataType::Document,
         None,
-        |history| {
-            let world = World::settled(history);
-            let (replica, oracle) = (&world.replicas[0], Oracle::of(&world.entries()));
-            for version in oracle.standing().into_values() {
-                let Content::Value(value) = &version.content else {
-                    continue;
-                };
-                let slots = replica.slots(&world.spec.name, &version.at.key);
-                let mut shown = types::siblings(&world.lens(), &slots)
-                    .into_iter()
-                    .filter_map(|s| s.value);
-                let is_shown = shown.any(|all| {
-                    all.data
-                        .windows(value.data.len())
-                        .any(|part| part == value.data)
-                });
-                let above = version.at.path.above();
-                let has_row_above = oracle.versions.iter().any(|mark| {
-                    mark.at.key == version.at.key
-                        && above.contains(&mark.at.path)
-                        && (mark.dot == version.dot || mark.context.covers(version.dot))
-                        && in_ledger(replica, &mark.at, mark.dot)
-                });
-                prop_assert!(
-                    is_shown
-                        || has_row_above
-                        || in_ledger(replica, &version.at, version.dot)
-                        || oracle.hiders_of(version).next().is_some(),
-                    "{version:?}"
+        law,
+    );
+}
+
+/// Whether a batch with an old context that had seen the version wrote its key twice. Below level 10, the second operation can
+/// overwrite the removal of the first without clearing the fields, so the entry does not show that removal.
+fn is_overwritten_delete_of(world: &World, version: &Written) -> bool {
+    version.level < Level::DELETED_FIELDS
+        && world.asked.windows(2).any(|pair| {
+            let dots = [0, 1].map(|at| pair[at].entry.as_ref().map(|entry| entry.dot));
+            dots[0].is_some()
+                && dots[0] == dots[1]
+                && pair.iter().all(|asked| asked.intent.key == version.at.key)
+                && pair[0].intent.context.is_some()
+                && pair[0].context.covers(version.dot)
+        })
+}
+
+#[test]
+fn a_batch_that_removes_and_recreates_an_object_clears_the_fields_that_it_had_seen() {
+    let removals = [
+        Action::Delete,
+        patch(&json!({"a": null})),
+        patch(&json!({"a": 0})),
+    ];
+    for update_delete in UpdateDelete::ALL {
+        for removal in &removals {
+            let spec = spec(DataType::Document, Policy::LastWriterWins, update_delete);
+            let mut world = World::new(spec, &[0, 60_000]);
+            for replica in &mut world.replicas {
+                replica.level = Level::DELETED_FIELDS;
+            }
+            write(&mut world, 0, put(&json!({"a": {"seen": 1}}))).unwrap();
+            world.sync();
+            let context = world.replicas[0].applied.clone();
+            write(&mut world, 1, patch(&json!({"a": {"unseen": 2}}))).unwrap();
+            world.sync();
+            let batch = [removal.clone(), patch(&json!({"a": {"new": 3}}))];
+            let batch = batch.map(|action| (key("k"), action));
+            world.write(0, &batch, Some(context)).unwrap();
+            world.sync();
+            for replica in 0..2 {
+                assert_eq!(
+                    shown(&world, replica),
+                    Some(json!({"a": {"unseen": 2, "new": 3}})),
+                    "{update_delete:?}, {removal:?}"
                 );
             }
-            Ok(())
-        },
-    );
+        }
+    }
 }

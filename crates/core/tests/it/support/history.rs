@@ -73,9 +73,10 @@ pub(crate) enum Step {
         /// Whether the last change is made only if its key is absent.
         if_absent: bool,
     },
-    /// A replica goes to level 2; others follow when they get what it writes.
+    /// A replica goes to a higher level; others follow when they get what it writes.
     Raise {
         by: usize,
+        level: Level,
     },
     Deliver {
         from: usize,
@@ -87,7 +88,7 @@ pub(crate) enum Step {
 impl std::fmt::Debug for Step {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Step::Raise { by } => write!(f, "r{by} goes to level 2"),
+            Step::Raise { by, level } => write!(f, "r{by} goes to level {}", level.0),
             Step::Deliver { from, to, most } => write!(f, "r{to} gets up to {most} from r{from}"),
             Step::Write {
                 by,
@@ -206,10 +207,11 @@ pub(crate) fn histories(
                     step(data_type, clocks.len(), n, raw)
                 })
                 .collect();
+            let level = variety.level.unwrap_or(Level::SECOND);
             match (variety.level, levels % 4) {
                 (Some(Level::FIRST), _) | (None, 0) => {}
-                (None, 1) => steps.insert(when % steps.len(), Step::Raise { by: 0 }),
-                _ => drop(steps.splice(..0, (0..clocks.len()).map(|by| Step::Raise { by }))),
+                (None, 1) => steps.insert(when % steps.len(), Step::Raise { by: 0, level }),
+                _ => drop(steps.splice(..0, (0..clocks.len()).map(|by| Step::Raise { by, level }))),
             }
             History {
                 clocks: clocks.iter().map(clock).collect(),
@@ -409,7 +411,7 @@ impl World {
 
     pub(crate) fn step(&mut self, step: &Step) {
         match step {
-            Step::Raise { by } => self.replicas[*by].level = Level::SECOND,
+            Step::Raise { by, level } => self.replicas[*by].level = *level,
             Step::Deliver { from, to, most } => {
                 let lacking = self.replicas[*to].lacking(&self.replicas[*from]);
                 for entry in lacking.iter().take(*most) {

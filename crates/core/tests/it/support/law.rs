@@ -11,7 +11,7 @@ pub(crate) const CASES: u32 = 10_000;
 
 /// Checks a law on [`CASES`] histories of a type under a policy, or under any of the three.
 ///
-/// A failure prints the smallest history found. `PROPTEST_RNG_SEED=…` repeats a run.
+/// A failure prints the smallest history found. `PROPTEST_RNG_SEED=…` chooses other histories.
 pub(crate) fn holds(
     data_type: DataType,
     policy: Option<Policy>,
