@@ -4,7 +4,7 @@
 .DEFAULT_GOAL := help
 .PHONY: help setup env print-bin build binary demo check test test-programs lane-waits lane-computes clients sim torture
 .PHONY: verify fix crds bench guard image release pictures e2e e2e-chart e2e-kind e2e-short mixed proxies residency telemetry-test
-.PHONY: memory-test memory-bench test-tools stress coverage docs nightly nightly-clients nightly-frameworks nightly-keycloak nightly-large-keys nightly-sim nightly-e2e
+.PHONY: memory-test memory-bench test-tools stress coverage docs nightly nightly-clients nightly-frameworks nightly-keycloak nightly-large-keys nightly-properties nightly-sim nightly-e2e
 
 # All targets share one build directory outside the tree, keyed by the compiler. Dev builds link conda-forge's RocksDB and jemalloc
 # if those are the versions of Cargo.lock. That needs linker flags, so such builds have their own directory. The libraries are
@@ -298,8 +298,8 @@ memory-bench: binary ## send the same requests to a release build, to measure pe
 	@python3 e2e/memory/run.py "$(BINARY)" $(if $(CGROUP),--cgroup "$(CGROUP)") $(MEMORY_ARGS)
 
 # One target at a time, because each needs the whole machine. A failure does not stop the others.
-NIGHTLY := mixed guard residency memory-test torture telemetry-test nightly-clients nightly-frameworks nightly-keycloak nightly-large-keys nightly-sim e2e-chart nightly-e2e
-nightly: ## run the slow tests: upgrades, the regression guard, torture, telemetry, long client tests, new simulation seeds, all end-to-end tests; NIGHTLY="target …" CLUSTER=kind
+NIGHTLY := mixed guard residency memory-test torture telemetry-test nightly-clients nightly-frameworks nightly-keycloak nightly-large-keys nightly-properties nightly-sim e2e-chart nightly-e2e
+nightly: ## run the slow tests: upgrades, the regression guard, torture, telemetry, long client tests, new seeds for property tests and simulation, all end-to-end tests; NIGHTLY="target …" CLUSTER=kind
 	@failed=; \
 	for target in $(NIGHTLY); do $(MAKE) --no-print-directory $$target MINUTES=$(or $(MINUTES),15) || failed="$$failed $$target"; done; \
 	[ -z "$$failed" ] || { echo "nightly: failed:$$failed" >&2; exit 1; }
@@ -311,6 +311,10 @@ nightly-clients:
 
 nightly-large-keys:
 	LARGE_TYPES=5 $(CARGO_TEST) --package atoll --package atoll-features --test it -- copies::large_keys::
+
+# The seed comes from the clock. The printed command repeats the run.
+nightly-properties:
+	PROPTEST_RNG_SEED=$(shell date +%s) $(CARGO_TEST) $(addprefix --package atoll-,core features node-couch node-data replication store)
 
 # Needs Go, Maven, and Java 17 or newer.
 nightly-frameworks:
