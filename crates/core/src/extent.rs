@@ -12,7 +12,7 @@ pub(crate) use self::removals::Removals;
 use crate::allowance::Allowance;
 use crate::content::Content;
 use crate::counter::Fraction;
-use crate::entry::{Entry, Merging, Operation, SlotWrite};
+use crate::entry::{Entry, Merging, Operation, SETTLED_WRITE_BYTES, SlotWrite};
 use crate::path::Path;
 use crate::rejection::Rejection;
 use crate::slot::{Slot, Version};
@@ -37,6 +37,8 @@ const FRAMING_BYTES: usize = 16;
 const FLOOR_BYTES: usize = 48;
 /// The memory of a decoded removal in a growing list, beside two copies of its bytes in the entry.
 const DECODED_REMOVAL_BYTES: usize = 208;
+/// The most memory that the removals of one entry take below level 10, where they stay decoded. Few paths are shorter than 4 bytes.
+pub const REMOVALS_MEMORY_MAX: usize = ENTRY_BYTES_MAX / (FRAMING_BYTES + 4) * SETTLED_WRITE_BYTES;
 
 /// The work of reading a slot, beside its values. Work is counted in the bytes that take about as long to process.
 pub const READ_WORK: usize = 128;

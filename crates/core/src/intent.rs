@@ -7,6 +7,7 @@ use std::any::Any;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use serde_json::Value as Json;
 
 use crate::content::Value;
 use crate::expiry::Expiry;
@@ -169,6 +170,29 @@ impl Action {
             Action::Redis(batch) => &batch.0[..],
             Action::Transfer(encoded) => &encoded.bytes[..],
             Action::Delete | Action::Check | Action::Touch | Action::Drop { .. } => &[],
+        }
+    }
+
+    /// The fields and elements that the action removes by name.
+    #[must_use]
+    pub fn named_removals(&self) -> usize {
+        fn nulls(json: &Json) -> usize {
+            match json {
+                Json::Object(fields) => fields.values().map(nulls).sum(),
+                leaf => usize::from(leaf.is_null()),
+            }
+        }
+        fn elements(json: &Json) -> usize {
+            match json {
+                Json::Object(fields) => fields.values().map(elements).sum(),
+                list => list.as_array().map_or(0, Vec::len),
+            }
+        }
+        let parse = || serde_json::from_slice::<Json>(self.payload()).unwrap_or_default();
+        match self {
+            Action::Patch(_) => nulls(&parse()),
+            Action::Ops(_) => elements(&parse()["remove"]),
+            _ => 0,
         }
     }
 

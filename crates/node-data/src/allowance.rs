@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use atoll_core::Allowance;
+use atoll_core::extent::REMOVALS_MEMORY_MAX;
 use atoll_core::types::mixed::Batch;
+use atoll_core::{Allowance, Level};
 use atoll_node_host::memory::{
     MemoryBudget, MemoryError, Pool, Reservation, STANDARD_BYTES, with_margin, without_margin,
 };
@@ -34,6 +35,7 @@ impl Attempts {
     pub(crate) async fn grant(
         &mut self,
         budget: &MemoryBudget,
+        level: Level,
         request: &mut Request,
     ) -> Result<Option<Reservation>, MemoryError> {
         let first: Option<usize> = budget.first_allowance_bytes();
@@ -63,6 +65,9 @@ impl Attempts {
             .is_ok()
         {
             bytes = bytes.min(most);
+        } else if level < Level::ALLOWANCES {
+            // The count of removals stops at the allowance, so the error names a limit that suffices for any number of them.
+            bytes = bytes.max(with_margin(REMOVALS_MEMORY_MAX.saturating_sub(first)));
         }
         let mut reservation = Box::pin(budget.admit_to_apply(bytes, request.size()))
             .await
@@ -135,11 +140,20 @@ mod tests {
 
     /// Repeats a write of `write_mib` whose count stops just above each allowance, while reads hold `held_mib`.
     async fn attempt(limit_mib: usize, held_mib: usize, write_mib: u32) -> Result<(), MemoryError> {
+        attempt_at(Level::NEWEST, limit_mib, held_mib, write_mib).await
+    }
+
+    async fn attempt_at(
+        level: Level,
+        limit_mib: usize,
+        held_mib: usize,
+        write_mib: u32,
+    ) -> Result<(), MemoryError> {
         let budget = MemoryBudget::new(Plan::new(None, Some(limit_mib * MIB)));
         let _held = budget.charge(Pool::Reads, held_mib * MIB);
         let (mut attempts, mut request) = (Attempts::default(), Request::new(Vec::new()));
         loop {
-            let _memory = attempts.grant(&budget, &mut request).await?;
+            let _memory = attempts.grant(&budget, level, &mut request).await?;
             if request.allowance.0 >= write_mib {
                 return Ok(());
             }
@@ -173,6 +187,20 @@ mod tests {
         }
     }
 
+    #[tokio::test(start_paused = true)]
+    async fn below_level_ten_the_named_limit_suffices_for_the_largest_delete() {
+        let write_mib = Allowance::covering(REMOVALS_MEMORY_MAX).0;
+        for limit_mib in [160, 256, 512] {
+            let result = attempt_at(Level::NINTH, limit_mib, 0, write_mib).await;
+            let Err(MemoryError::NodeTooSmall { needed_bytes, .. }) = result else {
+                panic!("{result:?}");
+            };
+            assert!(needed_bytes <= 1024 * MIB, "{needed_bytes}");
+            let repeated = attempt_at(Level::NINTH, needed_bytes / MIB, 0, write_mib).await;
+            assert_eq!(repeated, Ok(()));
+        }
+    }
+
     /// The first allowance of an `SADD` in MiB, while reads hold `held_mib`.
     async fn first_allowance(
         limit_mib: usize,
@@ -195,7 +223,7 @@ mod tests {
             protocol: Protocol::Resp3,
         };
         let (mut attempts, mut request) = (Attempts::default(), Request::new(batch.intents()));
-        let _memory = attempts.grant(&budget, &mut request).await?;
+        let _memory = attempts.grant(&budget, Level::NEWEST, &mut request).await?;
         Ok(request.allowance.0)
     }
 

@@ -218,7 +218,7 @@ impl Data {
         }
         // After the locks, because a script waits for this memory while it holds its own.
         let memory = attempts
-            .grant(self.memory(), &mut request)
+            .grant(self.memory(), catalog.level, &mut request)
             .await?
             .map(Arc::new);
         let dry_run_turn = if catalog.level < atoll_core::Level::ALLOWANCES {

@@ -4,6 +4,7 @@
 //! A dry run is an estimate: it sees neither queued writes nor the effects of the request's earlier operations.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
 use atoll_core::entry::SETTLED_WRITE_BYTES;
 use atoll_core::expand::{Failure, expand};
@@ -13,7 +14,7 @@ use atoll_core::intent::{Action, Intent, Rejection};
 use atoll_core::state::{ReadState as _, SlotName};
 use atoll_core::types::mixed::Batch;
 use atoll_core::view::Lens;
-use atoll_core::{Allowance, DataType, Entry, ReplicaId, Timestamp};
+use atoll_core::{Allowance, DataType, Entry, Operation, ReplicaId, Timestamp};
 
 use crate::engine::{MemoryEngine, Read};
 use crate::mixed::Space;
@@ -29,11 +30,26 @@ const RESET_EXPANSION: usize = 6;
 /// The writes of one request to one key.
 #[derive(Default)]
 struct KeyWrites {
+    is_repeated: bool,
     operations: usize,
-    /// Of the largest operation, because apply removes a slot only once.
-    removals: usize,
+    /// Hashes of paths. Apply removes a slot only once, however many operations name it.
+    removed: BTreeSet<u64>,
     others: usize,
     is_replaced: bool,
+}
+
+impl KeyWrites {
+    fn add(&mut self, operation: &Operation) {
+        let hasher = BuildHasherDefault::<DefaultHasher>::default();
+        for write in operation.writes.stream() {
+            if write.deletes() {
+                self.removed
+                    .insert(hasher.hash_one(write.path().as_bytes()));
+            } else {
+                self.others += 1;
+            }
+        }
+    }
 }
 
 /// Whether the memory of a write can depend on stored data.
@@ -131,6 +147,11 @@ fn check_operations(
     let no_data = MemoryEngine::default();
     let empty = Transaction::new(&no_data, entry.time.millis());
     let mut keys = BTreeMap::<SlotName, KeyWrites>::new();
+    for intent in intents {
+        keys.entry(SlotName::root(&intent.collection, &intent.key))
+            .and_modify(|key| key.is_repeated = true)
+            .or_default();
+    }
     let (total, mut repeated_work) = (Extent::default(), 0_usize);
     for intent in intents {
         let root = SlotName::root(&intent.collection, &intent.key);
@@ -150,6 +171,10 @@ fn check_operations(
         } else {
             tx
         };
+        if is_estimated && !is_expired {
+            // A draft on an empty key removes nothing.
+            key.others += intent.action.named_removals();
+        }
         // A condition that fails now can hold in apply.
         let unconditional = Intent {
             precondition: None,
@@ -157,23 +182,14 @@ fn check_operations(
             ..intent.clone()
         };
         match expand(state, lens, &unconditional, entry, &extent) {
-            Ok(operation) => {
-                let removals: usize = operation
-                    .writes
-                    .stream()
-                    .filter(|write| write.deletes())
-                    .count();
-                key.removals = key.removals.max(removals);
-                key.others += operation.writes.len() - removals;
-            }
+            Ok(operation) if key.is_repeated => key.add(&operation),
+            Ok(_) => {}
             Err(error @ Failure::Rejected(Rejection::TooLarge(_))) if is_counted => {
                 return Err(error);
             }
             failed @ Err(_) => memory_error(failed)?,
         }
-        if is_repeat {
-            allowance.check(SETTLED_WRITE_BYTES * (key.removals + key.others))?;
-        }
+        allowance.check(SETTLED_WRITE_BYTES * (key.removed.len() + key.others))?;
         if is_counted {
             total.include(&extent)?;
         } else {

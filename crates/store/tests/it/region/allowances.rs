@@ -149,6 +149,33 @@ fn a_dry_run_counts_only_the_fields_of_patches_to_an_expired_document() {
 }
 
 #[test]
+fn a_dry_run_counts_each_removed_slot_of_a_repeated_key_once() {
+    let mut regions = regions_with(1, Level::NINTH, UpdateDelete::UpdateWins);
+    let change = |verb: &str, field: &str, part: usize| {
+        let elements = Vec::from_iter((0..3000).map(|n| (part * 3000 + n).to_string())).join(",");
+        let json = format!(r#"{{"{verb}": {{"{field}": [{elements}]}}}}"#);
+        intent("m", "k", ops(&json))
+    };
+    for part in 0..2 {
+        assert_eq!(write(&mut regions, 0, &[change("add", "f", part)]), Ok(()));
+    }
+    assert_eq!(write(&mut regions, 0, &[change("add", "g", 0)]), Ok(()));
+    let region = regions.seats[0].region();
+    let fits = |intents: &[Intent]| {
+        let (read, now_ms) = (&**region.engine(), at(3).millis());
+        dry_run::check(read, region.catalog(), intents, now_ms, Allowance(1)).is_ok()
+    };
+    assert!(fits(&[change("remove", "f", 0), change("remove", "f", 0)]));
+    assert!(!fits(&[change("remove", "f", 0), change("remove", "f", 1)]));
+
+    // These repeats exceed the work after which operations are only estimated.
+    let mut batch = vec![intent("m", "k", ops(r#"{"remove": ["g"]}"#)); 700];
+    assert!(fits(&batch));
+    batch.push(change("remove", "f", 0));
+    assert!(!fits(&batch));
+}
+
+#[test]
 fn level_nine_expires_many_counters_in_path_order() {
     let mut regions = regions_with(2, Level::NINTH, UpdateDelete::UpdateWins);
     for part in 0..2 {
