@@ -173,27 +173,29 @@ impl Action {
         }
     }
 
-    /// The fields and elements that the action removes by name.
+    /// The number of fields that a merge patch removes.
     #[must_use]
-    pub fn named_removals(&self) -> usize {
+    pub fn null_fields(&self) -> usize {
         fn nulls(json: &Json) -> usize {
             match json {
                 Json::Object(fields) => fields.values().map(nulls).sum(),
                 leaf => usize::from(leaf.is_null()),
             }
         }
-        fn elements(json: &Json) -> usize {
-            match json {
-                Json::Object(fields) => fields.values().map(elements).sum(),
-                list => list.as_array().map_or(0, Vec::len),
-            }
+        let Action::Patch(text) = self else { return 0 };
+        serde_json::from_slice::<Json>(text).map_or(0, |json| nulls(&json))
+    }
+
+    /// Only the removals of a Set or Map operation. `is_wanted` filters a list of elements or of whole fields.
+    #[must_use]
+    pub fn removals(&self, is_wanted: impl FnMut(&Json) -> bool) -> Option<Action> {
+        let Action::Ops(text) = self else { return None };
+        let mut operations: Json = serde_json::from_slice(text).ok()?;
+        let mut removals: Json = operations.get_mut("remove")?.take();
+        if let Json::Array(names) = &mut removals {
+            names.retain(is_wanted);
         }
-        let parse = || serde_json::from_slice::<Json>(self.payload()).unwrap_or_default();
-        match self {
-            Action::Patch(_) => nulls(&parse()),
-            Action::Ops(_) => elements(&parse()["remove"]),
-            _ => 0,
-        }
+        Some(Action::Ops(format!(r#"{{"remove":{removals}}}"#).into()))
     }
 
     /// The escrow transfer that it requests, if any.

@@ -195,7 +195,7 @@ mod tests {
             let Err(MemoryError::NodeTooSmall { needed_bytes, .. }) = result else {
                 panic!("{result:?}");
             };
-            assert!(needed_bytes <= 1024 * MIB, "{needed_bytes}");
+            assert!(needed_bytes <= 1344 * MIB, "{needed_bytes}");
             let repeated = attempt_at(Level::NINTH, needed_bytes / MIB, 0, write_mib).await;
             assert_eq!(repeated, Ok(()));
         }

@@ -4,7 +4,7 @@
 //! A dry run is an estimate: it sees neither queued writes nor the effects of the request's earlier operations.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 
 use atoll_core::entry::SETTLED_WRITE_BYTES;
 use atoll_core::expand::{Failure, expand};
@@ -34,22 +34,40 @@ struct KeyWrites {
     operations: usize,
     /// Hashes of paths. Apply removes a slot only once, however many operations name it.
     removed: BTreeSet<u64>,
+    /// Hashes of the names that estimated operations have removed. Each Map field is scanned for them only once.
+    removed_names: BTreeSet<u64>,
     others: usize,
     is_replaced: bool,
 }
 
 impl KeyWrites {
     fn add(&mut self, operation: &Operation) {
-        let hasher = BuildHasherDefault::<DefaultHasher>::default();
-        for write in operation.writes.stream() {
-            if write.deletes() {
-                self.removed
-                    .insert(hasher.hash_one(write.path().as_bytes()));
-            } else {
-                self.others += 1;
-            }
+        self.add_removals(operation);
+        self.others += operation.writes.stream().filter(|w| !w.deletes()).count();
+    }
+
+    fn add_removals(&mut self, operation: &Operation) {
+        for write in operation.writes.stream().filter(|w| w.deletes()) {
+            self.removed.insert(hash(write.path().as_bytes()));
         }
     }
+
+    /// The removals of an estimated operation, without the names that earlier ones had.
+    /// They have no context, so they include all that a later removal of the same name could see.
+    fn new_removals(&mut self, intent: &Intent) -> Option<Intent> {
+        let removals: Action = intent
+            .action
+            .removals(|name| self.removed_names.insert(hash(name)))?;
+        // The limit on paths grows with the text, so the text keeps its length.
+        let mut text: Vec<u8> = removals.payload().to_vec();
+        text.resize(text.len().max(intent.action.size()), b' ');
+        let (collection, key) = (intent.collection.clone(), intent.key.clone());
+        Some(Intent::new(collection, key, Action::Ops(text.into())))
+    }
+}
+
+fn hash(value: impl Hash) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
 }
 
 /// Whether the memory of a write can depend on stored data.
@@ -173,7 +191,13 @@ fn check_operations(
         };
         if is_estimated && !is_expired {
             // A draft on an empty key removes nothing.
-            key.others += intent.action.named_removals();
+            key.others += intent.action.null_fields();
+            if let Some(removals) = key.new_removals(intent) {
+                match expand(tx, lens, &removals, entry, &Extent::within(allowance)) {
+                    Ok(operation) => key.add_removals(&operation),
+                    failed @ Err(_) => memory_error(failed)?,
+                }
+            }
         }
         // A condition that fails now can hold in apply.
         let unconditional = Intent {

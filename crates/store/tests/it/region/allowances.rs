@@ -160,6 +160,15 @@ fn a_dry_run_counts_each_removed_slot_of_a_repeated_key_once() {
         assert_eq!(write(&mut regions, 0, &[change("add", "f", part)]), Ok(()));
     }
     assert_eq!(write(&mut regions, 0, &[change("add", "g", 0)]), Ok(()));
+    // Only the long value keeps these paths within their limit.
+    let with_long_paths = |verb: &str| {
+        let (field, value) = ("n".repeat(500), "v".repeat(30_000));
+        let elements = numbers(3000, 1).replace(' ', ",");
+        let json =
+            format!(r#"{{"{verb}": {{"{field}": [{elements}]}}, "put": {{"p": "{value}"}}}}"#);
+        intent("m", "k", ops(&json))
+    };
+    assert_eq!(write(&mut regions, 0, &[with_long_paths("add")]), Ok(()));
     let region = regions.seats[0].region();
     let fits = |intents: &[Intent]| {
         let (read, now_ms) = (&**region.engine(), at(3).millis());
@@ -169,10 +178,15 @@ fn a_dry_run_counts_each_removed_slot_of_a_repeated_key_once() {
     assert!(!fits(&[change("remove", "f", 0), change("remove", "f", 1)]));
 
     // These repeats exceed the work after which operations are only estimated.
-    let mut batch = vec![intent("m", "k", ops(r#"{"remove": ["g"]}"#)); 700];
-    assert!(fits(&batch));
-    batch.push(change("remove", "f", 0));
-    assert!(!fits(&batch));
+    let remove_field =
+        |field: &str| intent("m", "k", ops(&format!(r#"{{"remove": ["{field}"]}}"#)));
+    let fits_after_repeats =
+        |last: Intent| fits(&[vec![remove_field("g"); 800], vec![last]].concat());
+    assert!(fits_after_repeats(change("remove", "g", 0)));
+    assert!(fits_after_repeats(change("remove", "absent", 0)));
+    assert!(!fits_after_repeats(change("remove", "f", 0)));
+    assert!(!fits_after_repeats(remove_field("f")));
+    assert!(!fits_after_repeats(with_long_paths("remove")));
 }
 
 #[test]
