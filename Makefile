@@ -311,6 +311,7 @@ nightly-clients:
 
 nightly-large-keys:
 	LARGE_TYPES=5 $(CARGO_TEST) --package atoll --package atoll-features --test it -- copies::large_keys::
+	$(CARGO_TEST) --package atoll-store --package atoll-features --test it -- --ignored
 
 # The seed comes from the clock. The printed command repeats the run.
 nightly-properties:

@@ -83,15 +83,19 @@ impl Extent {
         self.read(other.slots_read.get())
     }
 
-    /// A separate count for the removals of one operation.
+    /// A separate count for the removals of one operation or field. The memory that `self` holds still counts.
     pub(crate) fn for_removals(&self) -> Extent {
-        Extent::within(self.allowance)
+        Extent {
+            decoded_bytes: self.decoded_bytes.clone(),
+            ..Extent::within(self.allowance)
+        }
     }
 
     /// Counts removals that take `bytes` in the entry.
     pub(crate) fn add_removals(&self, count: usize, bytes: usize) -> Result<(), Rejection> {
-        self.add(bytes)?;
-        self.hold(count * DECODED_REMOVAL_BYTES + 2 * bytes)
+        // Apply holds the removals even if it then rejects the entry.
+        self.hold(count * DECODED_REMOVAL_BYTES + 2 * bytes)?;
+        self.add(bytes)
     }
 
     /// Counts memory that lasts until the operation is complete.
@@ -257,4 +261,16 @@ pub(crate) fn size(operation: &Operation) -> usize {
 
 fn fraction_bytes(fraction: Fraction) -> usize {
     usize::from(fraction != Fraction::ZERO) * (size_of::<Fraction>() + FRAMING_BYTES)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Allowance, ENTRY_BYTES_MAX, Extent, Rejection};
+
+    #[test]
+    fn removals_beyond_an_entry_still_need_memory() {
+        let add = |mib| Extent::within(Allowance(mib)).add_removals(1, ENTRY_BYTES_MAX + 1);
+        assert!(matches!(add(1), Err(Rejection::NeedsMemory(_))));
+        assert!(matches!(add(200), Err(Rejection::TooLarge(_))));
+    }
 }

@@ -9,7 +9,7 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 use atoll_core::entry::SETTLED_WRITE_BYTES;
 use atoll_core::expand::{Failure, expand};
 use atoll_core::expiry::parts::ExpiredKey;
-use atoll_core::extent::Extent;
+use atoll_core::extent::{Extent, REMOVALS_MEMORY_MAX};
 use atoll_core::intent::{Action, Intent, Rejection};
 use atoll_core::state::{ReadState as _, SlotName};
 use atoll_core::types::mixed::Batch;
@@ -26,6 +26,18 @@ const LIMITS: Limits = Limits::of(8 << 20);
 const REPEATED_WORK_MAX: usize = 256 << 20;
 /// The memory of decoded counter resets, relative to their bytes in an entry.
 const RESET_EXPANSION: usize = 6;
+/// The memory of a hash in a `BTreeSet`.
+const HASH_BYTES: usize = 16;
+
+/// The drafts of one request. Each field stays within the limits of an entry if the request does.
+/// Their sum does not, because drafts of one key can remove the same slots.
+#[derive(Default)]
+struct Totals {
+    first_operations: Extent,
+    /// The first PUT or delete of each key, if it follows other operations.
+    later_replacements: Extent,
+    estimated_removals: Extent,
+}
 
 /// The writes of one request to one key.
 #[derive(Default)]
@@ -41,6 +53,10 @@ struct KeyWrites {
 }
 
 impl KeyWrites {
+    fn hashes(&self) -> usize {
+        self.removed.len() + self.removed_names.len()
+    }
+
     fn add(&mut self, operation: &Operation) {
         self.add_removals(operation);
         self.others += operation.writes.stream().filter(|w| !w.deletes()).count();
@@ -153,7 +169,7 @@ fn check_expired(
     Ok(expired)
 }
 
-/// Stops at the limits of an entry, as apply does.
+/// Stops at the limits of an entry. Apply may get further, so the allowance must then cover the largest operation.
 fn check_operations(
     tx: &Transaction<'_>,
     catalog: &Catalog,
@@ -170,7 +186,7 @@ fn check_operations(
             .and_modify(|key| key.is_repeated = true)
             .or_default();
     }
-    let (total, mut repeated_work) = (Extent::default(), 0_usize);
+    let (totals, mut repeated_work, mut hashes) = (Totals::default(), 0_usize, 0_usize);
     for intent in intents {
         let root = SlotName::root(&intent.collection, &intent.key);
         let Some(lens) = lens_to_check(catalog, intent) else {
@@ -179,6 +195,7 @@ fn check_operations(
         let is_expired: bool = expired.contains(&root);
         let key: &mut KeyWrites = keys.entry(root).or_default();
         key.operations += 1;
+        hashes -= key.hashes();
         let (is_repeat, extent) = (key.operations > 1, Extent::within(allowance));
         let is_first_replacement: bool = matches!(intent.action, Action::Put(_) | Action::Delete)
             && !std::mem::replace(&mut key.is_replaced, true);
@@ -192,10 +209,18 @@ fn check_operations(
         if is_estimated && !is_expired {
             // A draft on an empty key removes nothing.
             key.others += intent.action.null_fields();
+            let known_names: usize = key.removed_names.len();
             if let Some(removals) = key.new_removals(intent) {
-                match expand(tx, lens, &removals, entry, &Extent::within(allowance)) {
+                let removed: Extent = Extent::within(allowance);
+                match expand(tx, lens, &removals, entry, &removed) {
                     Ok(operation) => key.add_removals(&operation),
                     failed @ Err(_) => memory_error(failed)?,
+                }
+                // Only a new name can cause a scan. The request's size bounds the other removals, which may repeat.
+                if key.removed_names.len() > known_names
+                    && totals.estimated_removals.include(&removed).is_err()
+                {
+                    return Ok(allowance.check(REMOVALS_MEMORY_MAX)?);
                 }
             }
         }
@@ -205,18 +230,29 @@ fn check_operations(
             condition: None,
             ..intent.clone()
         };
-        match expand(state, lens, &unconditional, entry, &extent) {
+        let draft: Result<Operation, Failure<StoreError>> =
+            expand(state, lens, &unconditional, entry, &extent);
+        let total: &Extent = match (is_repeat, is_first_replacement) {
+            (false, _) => &totals.first_operations,
+            (true, true) => &totals.later_replacements,
+            (true, false) => &Extent::default(),
+        };
+        // This precedes the draft's result, in which the limit on slots read can hide a lack of memory.
+        if total.include(&extent).is_err() {
+            return Ok(allowance.check(REMOVALS_MEMORY_MAX)?);
+        }
+        match draft {
             Ok(operation) if key.is_repeated => key.add(&operation),
             Ok(_) => {}
-            Err(error @ Failure::Rejected(Rejection::TooLarge(_))) if is_counted => {
+            Err(error @ Failure::Rejected(Rejection::TooLarge(_))) if !is_repeat => {
                 return Err(error);
             }
             failed @ Err(_) => memory_error(failed)?,
         }
         allowance.check(SETTLED_WRITE_BYTES * (key.removed.len() + key.others))?;
-        if is_counted {
-            total.include(&extent)?;
-        } else {
+        hashes += key.hashes();
+        allowance.check(HASH_BYTES * hashes)?;
+        if !is_counted {
             repeated_work += extent.take_work();
         }
     }

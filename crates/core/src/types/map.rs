@@ -18,7 +18,7 @@ use super::{counter, element, set};
 use crate::collection::DataType;
 use crate::content::Content;
 use crate::entry::SlotWrite;
-use crate::extent::{self, Removals};
+use crate::extent::{self, Extent, Removals};
 use crate::intent::{Action, PARTS_MAX};
 use crate::level::Level;
 use crate::path::Path;
@@ -147,7 +147,7 @@ fn change<S: ReadState>(keyed: &Keyed<'_, S>, ops: &MapOps) -> Writes<S> {
     );
     for field in &ops.remove {
         let start = writes.len();
-        remove(keyed, field, is_put(field), &mut writes)?;
+        remove(keyed, field, is_put(field), &mut writes, &total)?;
         removals.take_excess(&mut writes, start, &total)?;
     }
     keyed.removals.set(removals);
@@ -221,7 +221,7 @@ fn clear<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
             // Earlier levels fix another order of a field's writes.
             _ if keyed.entry.level < Level::BULK_DELETES && !is_new => {}
             _ if keyed.entry.level < Level::BULK_DELETES => {
-                remove(keyed, &name, false, &mut writes)?;
+                remove(keyed, &name, false, &mut writes, &total)?;
                 previous = Some(field.clone());
             }
             (Some(FieldKind::Register), 2) if keyed.sees_live(&slot) => {
@@ -231,7 +231,7 @@ fn clear<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
                 writes.extend(counter::clear_slot(keyed, &path, &slot)?);
             }
             (Some(FieldKind::Set), _) if is_new => {
-                writes.extend(set::clear(keyed, &place(&name, FieldKind::Set))?);
+                writes.extend(set::clear(keyed, &place(&name, FieldKind::Set), &total)?);
                 previous = Some(field.clone());
             }
             _ => {}
@@ -254,6 +254,7 @@ fn remove<S: ReadState>(
     field: &str,
     put: bool,
     writes: &mut Vec<SlotWrite>,
+    earlier: &Extent,
 ) -> Result<(), Failure<S::Error>> {
     let register = place(field, FieldKind::Register);
     let slot = keyed.slot(&register)?;
@@ -261,7 +262,7 @@ fn remove<S: ReadState>(
         writes.push(keyed.assign(register, &slot, Content::Tombstone));
     }
     writes.extend(counter::clear(keyed, &place(field, FieldKind::Counter))?);
-    writes.extend(set::clear(keyed, &place(field, FieldKind::Set))?);
+    writes.extend(set::clear(keyed, &place(field, FieldKind::Set), earlier)?);
     Ok(())
 }
 

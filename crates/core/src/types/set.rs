@@ -14,6 +14,7 @@ use super::written::{self, Written};
 use crate::collection::DataType;
 use crate::content::Value;
 use crate::entry::SlotWrite;
+use crate::extent::Extent;
 use crate::intent::Action;
 use crate::level::Level;
 use crate::path::Path;
@@ -42,7 +43,7 @@ impl Rules for Set {
     }
 
     fn delete<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
-        clear(keyed, &Path::root())
+        clear(keyed, &Path::root(), keyed.extent)
     }
 
     fn describe(operation: &Operation, dot: Dot) -> Vec<Written> {
@@ -119,11 +120,15 @@ pub(super) fn change<S: ReadState>(
     Ok(writes)
 }
 
-/// Removes all elements seen in the set at `path`.
-pub(super) fn clear<S: ReadState>(keyed: &Keyed<'_, S>, path: &Path) -> Writes<S> {
+/// Removes all elements seen in the set at `path`. The memory that `earlier` holds counts toward the allowance.
+pub(super) fn clear<S: ReadState>(
+    keyed: &Keyed<'_, S>,
+    path: &Path,
+    earlier: &Extent,
+) -> Writes<S> {
     let mut writes = Vec::new();
     let mut bulk = BulkDrop::new(keyed.entry.level, keyed.state.bulk_deletes_min());
-    let (total, mut fits) = (keyed.extent.for_removals(), Ok::<(), Rejection>(()));
+    let (total, mut fits) = (earlier.for_removals(), Ok::<(), Rejection>(()));
     keyed.each_below(path, &mut |path, slot| {
         if fits.is_ok() && keyed.sees_live(&slot) && !bulk.absorbs(&path, &slot) {
             fits = total.add_path(&path);

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use atoll_core::expiry::Expiry;
+use atoll_core::extent::{REMOVALS_MEMORY_MAX, SLOTS_READ_MAX};
 use atoll_core::intent::{Action, Intent, Precondition, Rejection};
 use atoll_core::{Allowance, Level, UpdateDelete, Value};
 use atoll_store::{Command, Outcome, Request, dry_run};
@@ -190,6 +191,95 @@ fn a_dry_run_counts_each_removed_slot_of_a_repeated_key_once() {
 }
 
 #[test]
+fn a_dry_run_checks_each_operation_or_needs_the_memory_of_the_largest() {
+    // Each key has about 1.5 MB of paths, and 40 keys exceed an entry.
+    let (field, padding) = ("n".repeat(500), "v".repeat(30_000));
+    let mut regions = regions_with(1, Level::NINTH, UpdateDelete::UpdateWins);
+    let mut add = |key: &str, field: &str| {
+        let elements = numbers(3000, 1).replace(' ', ",");
+        let json =
+            format!(r#"{{"add": {{"{field}": [{elements}]}}, "put": {{"p": "{padding}"}}}}"#);
+        assert_eq!(
+            write(&mut regions, 0, &[intent("m", key, ops(&json))]),
+            Ok(())
+        );
+    };
+    for key in 0..40 {
+        add(&key.to_string(), &field);
+    }
+    for part in 0..3 {
+        add("large", &format!("{field}{part}"));
+    }
+    let region = regions.seats[0].region();
+    let check = |intents: &[Intent], allowance| {
+        let (read, now_ms) = (&**region.engine(), at(3).millis());
+        dry_run::check(read, region.catalog(), intents, now_ms, allowance)
+    };
+    let (small, largest) = (Allowance(8), Allowance::covering(REMOVALS_MEMORY_MAX));
+    let remove = |field: &str| ops(&format!(r#"{{"remove": ["{field}"]}}"#));
+
+    let mut twice = for_each_key(20, &[remove(&field), Action::Delete]);
+    assert_eq!(check(&twice, small), Ok(()));
+    twice.push(intent("m", "large", Action::Delete));
+    // The second field exceeds the allowance together with the first, and is not drafted to its end.
+    assert!(
+        matches!(check(&twice, Allowance(5)), Err(Rejection::NeedsMemory(bytes)) if bytes < 6 << 20)
+    );
+    assert!(check(&twice, small).is_err());
+
+    // These repeats exceed the work after which operations are only estimated.
+    let repeats = for_each_key(1, &vec![remove(&field); 150]);
+    for (first, actions) in [
+        (vec![], vec![Action::Delete]),
+        (vec![], vec![remove("absent"), Action::Delete]),
+        (repeats, vec![remove("absent"), remove(&field)]),
+    ] {
+        let batch = |keys| [first.clone(), for_each_key(keys, &actions)].concat();
+        assert_eq!(check(&batch(20), small), Ok(()));
+        let needed = Rejection::NeedsMemory(REMOVALS_MEMORY_MAX);
+        assert_eq!(check(&batch(40), small), Err(needed));
+        assert_eq!(check(&batch(40), largest), Ok(()));
+    }
+
+    let elements = numbers(3000, 1).replace(' ', ",");
+    let same = format!(r#"{{"remove": {{"{field}": [{elements}]}}, "put": {{"p": "{padding}"}}}}"#);
+    let repeats = for_each_key(1, &vec![ops(&same); 220]);
+    assert_eq!(check(&repeats, small), Ok(()));
+}
+
+#[test]
+#[ignore = "stores millions of elements; `make nightly-large-keys` runs it"]
+fn a_dry_run_needs_memory_for_a_delete_that_reads_too_many_slots() {
+    let mut regions = regions_with(1, Level::NINTH, UpdateDelete::UpdateWins);
+    for part in 0..=SLOTS_READ_MAX / 9000 {
+        let elements = Vec::from_iter((0..9000).map(|n| (part * 9000 + n).to_string())).join(",");
+        let add = ops(&format!(r#"{{"add": [{elements}]}}"#));
+        assert_eq!(write(&mut regions, 0, &[intent("s", "k", add)]), Ok(()));
+    }
+    let (region, delete) = (regions.seats[0].region(), intent("s", "k", Action::Delete));
+    let (read, now_ms) = (&**region.engine(), at(3).millis());
+    let result = dry_run::check(read, region.catalog(), &[delete], now_ms, Allowance(8));
+    assert_eq!(result, Err(Rejection::NeedsMemory(REMOVALS_MEMORY_MAX)));
+}
+
+#[test]
+fn a_dry_run_counts_its_own_memory_for_all_repeated_keys() {
+    let mut regions = regions_with(1, Level::NINTH, UpdateDelete::UpdateWins);
+    let elements = numbers(3000, 1).replace(' ', ",");
+    let add = ops(&format!(r#"{{"add": {{"f": [{elements}]}}}}"#));
+    for setup in for_each_key(24, &[add]) {
+        assert_eq!(write(&mut regions, 0, &[setup]), Ok(()));
+    }
+    let region = regions.seats[0].region();
+    let fits = |keys| {
+        let (read, now_ms) = (&**region.engine(), at(3).millis());
+        let intents = for_each_key(keys, &[ops(r#"{"remove": ["f"]}"#), Action::Delete]);
+        dry_run::check(read, region.catalog(), &intents, now_ms, Allowance(1)).is_ok()
+    };
+    assert!(fits(12) && !fits(24));
+}
+
+#[test]
 fn level_nine_expires_many_counters_in_path_order() {
     let mut regions = regions_with(2, Level::NINTH, UpdateDelete::UpdateWins);
     for part in 0..2 {
@@ -219,6 +309,15 @@ fn level_nine_expires_many_counters_in_path_order() {
     assert_eq!(writes.len(), 18_001);
     assert!(writes.is_sorted_by_key(|write| write.path().clone()));
     assert_eq!(elements_left(&regions.seats[0]), 0);
+}
+
+/// All `actions` for each of the Maps `0`, `1` and so on.
+fn for_each_key(keys: usize, actions: &[Action]) -> Vec<Intent> {
+    let for_key = |key: usize| {
+        let actions = actions.iter().cloned();
+        actions.map(move |action| intent("m", &key.to_string(), action))
+    };
+    (0..keys).flat_map(for_key).collect()
 }
 
 /// A JSON object with 9,000 fields.
