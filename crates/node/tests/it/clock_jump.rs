@@ -77,6 +77,7 @@ impl<const CLOCK: usize> Region<CLOCK> {
         let node = self.running.node();
         let (config, surroundings) = (node.host().config.clone(), node.host().surroundings.clone());
         self.running.stop().await;
+        crate::support::await_unlocked(&config.data).await;
         SHIFTS_MS[CLOCK].store(shift_ms, Ordering::SeqCst);
         self.running = Box::pin(Node::start_in(config, surroundings))
             .await

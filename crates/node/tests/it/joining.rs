@@ -47,6 +47,7 @@ async fn start_region(data: &Path, ports: &[Port; 2], own: usize) -> Running {
         "topology": {"type": "AllToAll", "regions": names},
     });
     let config = NodeConfig::from_yaml("node.yaml", &config.to_string()).unwrap();
+    crate::support::await_unlocked(&config.data).await;
     Box::pin(Node::start(config)).await.unwrap()
 }
 

@@ -56,6 +56,7 @@ async fn what_is_acknowledged_is_there_after_a_restart() {
     let vector = first.node().vector();
     let replica = first.node().identity().replica;
     first.stop().await;
+    crate::support::await_unlocked(data.path()).await;
 
     let second = Node::start(config(data.path(), "eu")).await.unwrap();
     assert_eq!(second.node().vector(), vector);
@@ -74,12 +75,14 @@ async fn a_directory_of_another_region_or_store_is_refused_by_name() {
         .unwrap()
         .stop()
         .await;
+    crate::support::await_unlocked(data.path()).await;
     let Err(StartError::Data { problem, .. }) = Node::start(config(data.path(), "us")).await else {
         panic!("another region's data was taken");
     };
     assert!(problem.contains("region eu"), "{problem}");
     let mut other = config(data.path(), "eu");
     other.store.id = "00000000000000bb".into();
+    crate::support::await_unlocked(data.path()).await;
     let Err(StartError::Data { problem, .. }) = Node::start(other).await else {
         panic!("another store's data was taken");
     };

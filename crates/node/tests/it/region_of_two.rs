@@ -58,6 +58,7 @@ impl Store {
             HEARS_WITHIN.as_millis(),
         );
         let config = NodeConfig::from_yaml("node.yaml", &text).unwrap();
+        crate::support::await_unlocked(&config.data).await;
         Box::pin(Node::start(config)).await.unwrap()
     }
 

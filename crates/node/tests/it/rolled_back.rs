@@ -122,12 +122,14 @@ impl Store {
     async fn start_eu_where_us_is_at(&self, data: &str, us: &str) -> Running {
         let listener = TcpListener::bind(&self.eu.address).await.unwrap();
         let config = self.config_of_eu(data, us);
+        crate::support::await_unlocked(&config.data).await;
         Node::start_on(config, listener).await.unwrap()
     }
 
     async fn start_us(&self) -> Running {
         let listener = TcpListener::bind(&self.us.address).await.unwrap();
         let config = self.config_of_us();
+        crate::support::await_unlocked(&config.data).await;
         Node::start_on(config, listener).await.unwrap()
     }
 

@@ -1,5 +1,7 @@
 //! What tests of nodes in this process share.
 
+use std::fs::{File, TryLockError};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,6 +16,15 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 /// Waits until something is so.
 pub(crate) async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
     atoll_testkit::until(what, PATIENCE, async || is_so().await.then_some(())).await;
+}
+
+/// Waits until a stopped node has closed its data directory. Its last tasks can outlive `Running::stop` in this process.
+pub(crate) async fn await_unlocked(data: &Path) {
+    let is_locked = |directory: File| matches!(directory.try_lock(), Err(TryLockError::WouldBlock));
+    until("the data directory is unlocked", async || {
+        !File::open(data).is_ok_and(is_locked)
+    })
+    .await;
 }
 
 /// One change of one key, without conditions.

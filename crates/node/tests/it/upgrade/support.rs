@@ -61,6 +61,7 @@ impl Store {
             "testing": {"clockShiftMs": self.clock_shift_ms},
         });
         let config = NodeConfig::from_yaml("node.yaml", &config.to_string()).unwrap();
+        crate::support::await_unlocked(&config.data).await;
         Box::pin(Node::start(config)).await.unwrap()
     }
 
