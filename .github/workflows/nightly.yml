@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [mixed, guard, residency, torture, telemetry-test, nightly-clients, nightly-frameworks, nightly-keycloak, nightly-large-keys, nightly-sim, e2e-chart]
+        target: [mixed, guard, residency, torture, telemetry-test, nightly-clients, nightly-frameworks, nightly-keycloak, nightly-large-keys, nightly-properties, nightly-sim, e2e-chart]
     runs-on: ubuntu-latest
     timeout-minutes: 300
     steps:
