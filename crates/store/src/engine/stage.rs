@@ -3,7 +3,7 @@
 //! Each changed key has one record, in its own family: empty for a delete, otherwise [`PUT`] and the value.
 //! Invariant: the deleted ranges precede all records, so replaying a stage twice has the same result as once.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::{Bound, ControlFlow};
 
 use bytes::Bytes;
@@ -23,7 +23,10 @@ const PAGE_RECORDS: usize = 4096;
 /// Changes that [`Engine::commit_stage`] writes atomically. Dropping a stage discards them.
 pub struct Stage {
     pub(super) records: Records,
+    /// As they were written, and as they are committed.
     pub(super) deleted: Vec<KeyRange>,
+    /// Their union, for reads.
+    covered: RangeSet,
     /// Both include overwritten records.
     written_bytes: usize,
     written_records: usize,
@@ -42,6 +45,10 @@ pub(crate) struct KeyRange {
     pub(crate) to: Vec<u8>,
 }
 
+/// For each family, the end of each range under its start. The ranges neither overlap nor touch.
+#[derive(Default)]
+struct RangeSet(BTreeMap<Family, BTreeMap<Vec<u8>, Vec<u8>>>);
+
 /// A key and its staged record.
 type Record = (Vec<u8>, Vec<u8>);
 
@@ -57,6 +64,7 @@ impl Stage {
         Stage {
             records,
             deleted: Vec::new(),
+            covered: RangeSet::default(),
             written_bytes: 0,
             written_records: 0,
         }
@@ -72,20 +80,30 @@ impl Stage {
         self.written_bytes += batch.size_bytes() + batch.len();
         self.written_records += batch.len();
         let mut records: Vec<NewRecord<'_>> = Vec::with_capacity(batch.len());
+        // Each with the number of records before it.
+        let mut ranges = Vec::<(usize, KeyRange)>::new();
         for change in batch.changes() {
             match change {
                 Change::Put { family, key, value } => records.push((family, key, [PUT, value])),
                 Change::Delete { family, key } => records.push((family, key, [EMPTY; 2])),
                 Change::DeleteRange { family, from, to } => {
                     let range = KeyRange::new(family, Bound::Included(from), Bound::Excluded(to));
-                    records.retain(|record| !range.contains(record.0, record.1));
                     self.discard(&range)?;
-                    self.deleted.push(range);
+                    self.add_deleted(&range);
+                    ranges.push((records.len(), range));
                 }
             }
         }
-        // The sort is stable, so the last change of each key comes first, and stays.
         records.reverse();
+        let (mut later, mut position) = (RangeSet::default(), records.len());
+        records.retain(|record| {
+            position -= 1;
+            while let Some((_, range)) = ranges.pop_if(|(before, _)| *before > position) {
+                later.insert(&range);
+            }
+            !later.contains(record.0, record.1)
+        });
+        // The sort is stable, so the last change of each key comes first, and stays.
         records.sort_by_key(|record| (record.0, record.1));
         records.dedup_by_key(|record| (record.0, record.1));
         match &mut self.records {
@@ -105,6 +123,12 @@ impl Stage {
             }
         }
         Ok(())
+    }
+
+    /// Deletes a range of the older state. The stage's own records stay.
+    pub(super) fn add_deleted(&mut self, range: &KeyRange) {
+        self.covered.insert(range);
+        self.deleted.push(range.clone());
     }
 
     fn stored(&self) -> &dyn Read {
@@ -132,7 +156,9 @@ impl Stage {
             }
             self.write(visible)
         })?;
-        self.deleted.extend_from_slice(&older.deleted);
+        for range in &older.deleted {
+            self.add_deleted(range);
+        }
         Ok(())
     }
 
@@ -155,29 +181,27 @@ impl Stage {
         family: Family,
         key: &[u8],
     ) -> Result<Option<Option<Bytes>>, EngineError> {
-        let covers = |range: &KeyRange| range.contains(family, key);
         Ok(match self.stored().get(family, key)? {
             Some(record) => Some((!record.is_empty()).then(|| record.slice(1..))),
-            None => self.deleted.iter().any(covers).then_some(None),
+            None => self.covered.contains(family, key).then_some(None),
         })
     }
 
     /// The parts of `range` outside the deleted ranges, in key order.
     pub(crate) fn undeleted(&self, range: &KeyRange) -> Vec<KeyRange> {
-        let overlaps = |other: &&KeyRange| {
-            other.family == range.family && other.from < range.to && range.from < other.to
-        };
-        let mut deleted = Vec::from_iter(self.deleted.iter().filter(overlaps));
-        deleted.sort_unstable();
         let (mut parts, mut rest) = (Vec::new(), range.clone());
-        for gap in deleted {
-            parts.push(KeyRange {
-                family: range.family,
-                from: rest.from.clone(),
-                to: gap.from.clone(),
-            });
-            if rest.from < gap.to {
-                rest.from.clone_from(&gap.to);
+        if let Some(gaps) = self.covered.0.get(&range.family) {
+            let start: &[u8] = floor(gaps, &range.from).map_or(EMPTY, |(from, _)| from);
+            let later = gaps.range::<[u8], _>((Bound::Included(start), Bound::Unbounded));
+            for (from, to) in later.take_while(|(from, _)| **from < range.to) {
+                parts.push(KeyRange {
+                    family: range.family,
+                    from: rest.from.clone(),
+                    to: from.clone(),
+                });
+                if rest.from < *to {
+                    rest.from.clone_from(to);
+                }
             }
         }
         parts.push(rest);
@@ -262,10 +286,38 @@ impl KeyRange {
         };
         KeyRange { family, from, to }
     }
+}
+
+impl RangeSet {
+    fn insert(&mut self, range: &KeyRange) {
+        if range.from >= range.to {
+            return;
+        }
+        let ends = self.0.entry(range.family).or_default();
+        let (mut from, mut to) = (range.from.clone(), range.to.clone());
+        while let Some((start, end)) = floor(ends, &to) {
+            if end < from.as_slice() {
+                break;
+            }
+            let (start, end) = (start.to_vec(), end.to_vec());
+            ends.remove(&start);
+            (from, to) = (from.min(start), to.max(end));
+        }
+        ends.insert(from, to);
+    }
 
     fn contains(&self, family: Family, key: &[u8]) -> bool {
-        self.family == family && self.from.as_slice() <= key && key < self.to.as_slice()
+        let nearest = self.0.get(&family).and_then(|ends| floor(ends, key));
+        nearest.is_some_and(|(_, to)| key < to)
     }
+}
+
+/// The last range that starts at or before `key`.
+fn floor<'a>(ends: &'a BTreeMap<Vec<u8>, Vec<u8>>, key: &[u8]) -> Option<(&'a [u8], &'a [u8])> {
+    let mut earlier = ends.range::<[u8], _>((Bound::Unbounded, Bound::Included(key)));
+    earlier
+        .next_back()
+        .map(|(from, to)| (from.as_slice(), to.as_slice()))
 }
 
 /// Merges a stage's records into a scan of the older state.
@@ -346,5 +398,54 @@ impl Cursor<'_> {
             self.page_records = PAGE_RECORDS.min(4 * records_max);
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn overlapping_range_deletes_hide_exactly_their_keys_and_earlier_records() {
+        let mut dice = atoll_dice::Dice::new(1);
+        let mut below = |limit: u64| u8::try_from(dice.below(limit)).unwrap();
+        let family = Family::State;
+        for _ in 0..200 {
+            let (mut stage, mut deleted) = (Stage::in_memory(), Vec::<u8>::new());
+            let mut changed = BTreeMap::<u8, Option<Bytes>>::new();
+            for _ in 0..3 {
+                let mut batch = Batch::new();
+                for _ in 0..8 {
+                    let key = below(40);
+                    if below(2) == 0 {
+                        batch.put(family, &[key], b"new");
+                        changed.insert(key, Some(Bytes::from_static(b"new")));
+                    } else {
+                        let end = key + 1 + below(8);
+                        batch.delete_range(family, &[key], &[end]);
+                        changed.extend((key..end).map(|key| (key, None::<Bytes>)));
+                        deleted.extend(key..end);
+                    }
+                }
+                stage.write(batch).unwrap();
+            }
+            let (from, to) = (below(25), 20 + below(30));
+            let parts = stage.undeleted(&KeyRange {
+                family,
+                from: vec![from],
+                to: vec![to],
+            });
+            assert_eq!(
+                Vec::from_iter(parts.iter().flat_map(|part| part.from[0]..part.to[0])),
+                Vec::from_iter((from..to).filter(|key| !deleted.contains(key)))
+            );
+            for key in 0..50_u8 {
+                assert_eq!(
+                    stage.get(family, &[key]).unwrap().as_ref(),
+                    changed.get(&key)
+                );
+                assert!(stage.get(Family::Meta, &[key]).unwrap().is_none());
+            }
+        }
     }
 }

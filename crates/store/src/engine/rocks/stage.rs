@@ -144,7 +144,9 @@ pub(super) fn recover(engine: &RocksEngine) -> Result<(), EngineError> {
         let disk = DiskRecords::open(engine, directory.clone())?;
         let deleted = load_ranges(&disk.engine)?;
         let mut stage = Stage::new(Records::Disk(Box::new(disk)));
-        stage.deleted = deleted;
+        for range in &deleted {
+            stage.add_deleted(range);
+        }
         complete(engine, &stage, &directory)?;
     }
     if let Some(needed) = format::afterwards(&engine.directory)? {
