@@ -1,5 +1,7 @@
 //! What an entry said in a slot, as the ledger shows it to people.
 
+use std::borrow::Cow;
+
 use bytes::Bytes;
 use serde_json::{Map, Value as Json, json};
 
@@ -21,17 +23,23 @@ impl Entry {
         on_key: impl Iterator<Item = &'e Operation>,
         at: &SlotName,
     ) -> Option<Content> {
+        Entry::said_by(on_key.flat_map(|one| one.writes.within(&at.path)), at)
+    }
+
+    /// [`Entry::said`], given the entry's writes to the slot and below it, in order.
+    pub(crate) fn said_by<'e>(
+        writes: impl Iterator<Item = Cow<'e, SlotWrite>>,
+        at: &SlotName,
+    ) -> Option<Content> {
         let (mut said, mut fields) = (None, Map::new());
-        for operation in on_key {
-            for write in operation.writes.within(&at.path) {
-                let SlotWrite::Assign { path, content, .. } = &*write else {
-                    continue;
-                };
-                match path.as_bytes().strip_prefix(at.path.as_bytes()) {
-                    Some([]) => said = Some(content.clone()),
-                    Some(below) => add(&mut fields, below, content),
-                    None => {}
-                }
+        for write in writes {
+            let SlotWrite::Assign { path, content, .. } = &*write else {
+                continue;
+            };
+            match path.as_bytes().strip_prefix(at.path.as_bytes()) {
+                Some([]) => said = Some(content.clone()),
+                Some(below) => add(&mut fields, below, content),
+                None => {}
             }
         }
         Some(match said? {

@@ -1,12 +1,13 @@
 //! Reading: keys, pages, the ledger, entries by dot, each from one snapshot.
 
+use std::collections::BTreeSet;
 use std::ops::{Bound, ControlFlow};
 
 use bytes::Bytes;
 
 use atoll_core::content::Content;
 use atoll_core::lifetime::Outlived;
-use atoll_core::state::{ConflictId, LedgerRow, ReadState};
+use atoll_core::state::{ConflictId, LedgerRow, ReadState, SlotName};
 use atoll_core::view::{self, Lens};
 use atoll_core::{CollectionName, DataType, Key, Path, Slot, Timestamp, expiry, types};
 
@@ -28,6 +29,9 @@ use crate::visible::Visible;
 
 /// Reading this much of a key takes longer than a seek.
 const SEEK_AFTER_BYTES: usize = 16 << 10;
+const ROWS_A_SCAN: usize = 256;
+/// Of the slot names that a scan of the ledger announces at once: over 10,000 short ones.
+const LOOKAHEAD_BYTES: usize = 4 << 20;
 
 /// All slots of a key, in path order.
 pub type Slots = Vec<(Path, Slot)>;
@@ -558,7 +562,6 @@ pub fn wanted_conflicts(
     wants: &mut Wants<'_>,
     visit: &mut dyn FnMut(Conflict) -> bool,
 ) -> Result<(), StoreError> {
-    const ROWS_A_SCAN: usize = 256;
     // Shared by all rows, so that each entry is decoded once.
     let mut state = Transaction::new(read, 0);
     let prefix: &[u8] = &[ledger_row::BY_TIME];
@@ -567,6 +570,7 @@ pub fn wanted_conflicts(
         let Some((last, _)) = rows.last() else {
             return Ok(());
         };
+        let mut ahead = span.clone();
         span.pass(last);
         for (position, value) in rows {
             let kept = ledger_row::decode(value)?;
@@ -576,6 +580,10 @@ pub fn wanted_conflicts(
                 ControlFlow::Continue(false) => continue,
                 ControlFlow::Continue(true) => {}
             }
+            if state.needs_lookahead(&kept.row.at) {
+                ahead.pass(&position);
+                state.look_ahead(next_slots(read, &kept.row.at, ahead.clone())?);
+            }
             if let Some(conflict) = read_conflict(&mut state, catalog, id, kept, wants)?
                 && !visit(conflict)
             {
@@ -583,6 +591,35 @@ pub fn wanted_conflicts(
             }
         }
     }
+}
+
+/// `current`, the slots of the first rows in `span`, and the slots above them.
+fn next_slots(
+    read: &dyn Read,
+    current: &SlotName,
+    mut span: Span,
+) -> Result<BTreeSet<SlotName>, StoreError> {
+    let mut slots = BTreeSet::<SlotName>::new();
+    let mut add = |at: &SlotName| -> usize {
+        let before = slots.len();
+        slots.insert(at.clone());
+        slots.extend(at.path.above().into_iter().map(|path| at.at(path)));
+        (slots.len() - before) * size_of::<SlotName>()
+    };
+    let mut bytes = add(current);
+    while bytes < LOOKAHEAD_BYTES {
+        let rows = span.read_in(read, Family::Ledger, &[ledger_row::BY_TIME], ROWS_A_SCAN)?;
+        let Some((last, _)) = rows.last() else {
+            break;
+        };
+        span.pass(last);
+        for (_, value) in rows {
+            bytes += value.len();
+            // A corrupt row fails only the page that reaches it.
+            bytes += ledger_row::decode(value).map_or(0, |kept| add(&kept.row.at));
+        }
+    }
+    Ok(slots)
 }
 
 fn read_conflict(

@@ -1,11 +1,13 @@
 //! The entries that a transaction has applied, and a cache of those that it has read from the log.
 //!
 //! Large entries that keep evicting each other become [excerpts](super::excerpts) on disk, which bounds both memory and decoding.
+//! A reader has no disk, so it keeps only what its next rows need: see [`Lookahead`].
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use atoll_core::entry::{IndexedEntry, Scope};
-use atoll_core::{Dot, Entry, wire};
+use atoll_core::state::SlotName;
+use atoll_core::{Dot, Entry, Operation, SlotWrite, VersionVector, wire};
 
 use super::excerpts::Excerpts;
 use super::overlay::Overlay;
@@ -15,11 +17,17 @@ use crate::records::arrival;
 const LARGE_FROM_BYTES: usize = 256 << 10;
 /// Fits a small entry of each region, and the write that has raced them.
 const SMALL_BYTES_MAX: usize = 4 << 20;
+/// Only for apply.
 const LARGE_ENTRIES_MAX: usize = 8;
 /// For the large entries of a reader, which has neither apply's pool nor a disk.
 const READER_BYTES_MAX: usize = 32 << 20;
 /// Moving an entry to disk costs several decodes.
 const DECODES_MAX: usize = 4;
+/// An operation with more writes keeps them encoded.
+const DECODED_WRITES_MAX: usize = 7;
+/// A smaller entry is cheap to decode for each row.
+const SUMMARIZED_FROM_BYTES: usize = 16 << 10;
+const SUMMARIES_BYTES_MAX: usize = 8 << 20;
 
 #[derive(Default)]
 pub(super) struct Entries {
@@ -29,6 +37,8 @@ pub(super) struct Entries {
     /// How often each large entry was decoded for a part of it.
     decodes: BTreeMap<Dot, usize>,
     excerpts: Option<Box<Excerpts>>,
+    has_evicted: bool,
+    pub(super) lookahead: Lookahead,
 }
 
 /// The last entry may exceed the cache's limit.
@@ -38,7 +48,28 @@ struct Cache {
     bytes: usize,
 }
 
+/// The slots that a reader will ask about, and the answers of each entry that has been loaded since.
+/// However the rows alternate between entries, each entry is decoded once for all these slots.
+#[derive(Default)]
+pub(super) struct Lookahead {
+    /// Sorted.
+    slots: Vec<SlotName>,
+    summaries: BTreeMap<Dot, Summary>,
+    bytes: usize,
+}
+
+struct Summary {
+    dependencies: VersionVector,
+    /// [`Entry::context_at`], by position in [`Lookahead::slots`].
+    contexts: BTreeMap<usize, VersionVector>,
+}
+
 impl Entries {
+    /// Whether the cache has proved too small, and the lookahead lacks this slot.
+    pub(super) fn needs_lookahead(&self, at: &SlotName) -> bool {
+        self.has_evicted && self.lookahead.slots.binary_search(at).is_err()
+    }
+
     pub(super) fn add(&mut self, entry: Entry) {
         self.applied
             .insert(entry.version_dot(), Box::new(IndexedEntry::new(entry)));
@@ -109,10 +140,16 @@ impl Entries {
         } else {
             &mut self.small
         };
-        cache.bytes += bytes;
-        cache
-            .entries
-            .insert(dot, Box::new(IndexedEntry::new(entry)));
+        cache.bytes += if is_large && base.engine.is_none() {
+            bytes.max(decoded_bytes(&entry))
+        } else {
+            bytes
+        };
+        let entry = IndexedEntry::new(entry);
+        if bytes >= SUMMARIZED_FROM_BYTES {
+            self.lookahead.summarize(dot, &entry);
+        }
+        cache.entries.insert(dot, Box::new(entry));
         Ok(None)
     }
 
@@ -120,24 +157,94 @@ impl Entries {
     fn evict(&mut self, base: &Overlay<'_>) {
         if self.small.bytes > SMALL_BYTES_MAX {
             self.small = Cache::default();
+            self.has_evicted = true;
         }
         let count = self.large.entries.len();
         let is_full = if base.engine.is_some() {
-            self.large.bytes > base.memory_bytes
+            self.large.bytes > base.memory_bytes || count >= LARGE_ENTRIES_MAX
         } else {
             // Otherwise the two entries of a conflict would evict each other for every row.
             count > 1 && self.large.bytes > READER_BYTES_MAX
         };
-        if is_full || count >= LARGE_ENTRIES_MAX {
+        if is_full {
             self.large = Cache::default();
+            self.has_evicted = true;
         }
     }
 }
 
+impl Lookahead {
+    pub(super) fn new(slots: BTreeSet<SlotName>) -> Lookahead {
+        Lookahead {
+            slots: Vec::from_iter(slots),
+            ..Lookahead::default()
+        }
+    }
+
+    /// `None` if unknown.
+    pub(super) fn dependencies(&self, dot: Dot) -> Option<&VersionVector> {
+        self.summaries
+            .get(&dot)
+            .map(|summary| &summary.dependencies)
+    }
+
+    /// Whether the entry replaces versions of the slot with a context that covers both `versions`. `None` if unknown.
+    pub(super) fn has_seen(&self, dot: Dot, at: &SlotName, versions: [Dot; 2]) -> Option<bool> {
+        let summary = self.summaries.get(&dot)?;
+        let context = summary.contexts.get(&self.slots.binary_search(at).ok()?);
+        Some(context.is_some_and(|context| versions.into_iter().all(|one| context.covers(one))))
+    }
+
+    fn summarize(&mut self, dot: Dot, entry: &IndexedEntry) {
+        if self.slots.is_empty()
+            || self.bytes > SUMMARIES_BYTES_MAX
+            || self.summaries.contains_key(&dot)
+        {
+            return;
+        }
+        let mut contexts = BTreeMap::<usize, VersionVector>::new();
+        let keys = entry
+            .operations
+            .iter()
+            .map(|one| (&one.collection, &one.key));
+        for key in BTreeSet::from_iter(keys) {
+            let start = self
+                .slots
+                .partition_point(|at| (&at.collection, &at.key) < key);
+            let on_key = self.slots[start..]
+                .iter()
+                .take_while(|at| (&at.collection, &at.key) == key);
+            for (position, at) in (start..).zip(on_key) {
+                if let Some(context) = entry.context_at(at) {
+                    contexts.insert(position, context.clone());
+                }
+            }
+        }
+        let dependencies = entry.dependencies.clone();
+        for vector in contexts.values().chain([&dependencies]) {
+            self.bytes += size_of::<(Dot, Summary)>() + vector.len() * size_of::<Dot>();
+        }
+        self.summaries.insert(
+            dot,
+            Summary {
+                dependencies,
+                contexts,
+            },
+        );
+    }
+}
+
+/// An estimate. Thousands of short operations take many times the memory of their frame.
+fn decoded_bytes(entry: &Entry) -> usize {
+    let of = |one: &Operation| {
+        size_of::<Operation>() + one.writes.len().min(DECODED_WRITES_MAX) * size_of::<SlotWrite>()
+    };
+    entry.operations.iter().map(of).sum()
+}
+
 #[cfg(test)]
 mod tests {
-    use atoll_core::state::SlotName;
-    use atoll_core::{Level, Path, ReplicaId, SlotWrite, Timestamp, VersionVector};
+    use atoll_core::{Level, Path, ReplicaId, Timestamp};
 
     use super::*;
     use crate::engine::{Batch, Engine as _, MemoryEngine};

@@ -24,6 +24,8 @@ const BATCH_BYTES: usize = 1 << 20;
 const OPERATIONS: u8 = b'o';
 /// Followed by the dot, a hash of the key, the path, [`PATH_END`] and the write's ordinal.
 const WRITES: u8 = b'w';
+/// The same, for a second copy of each write that clears. A search above a slot thus skips thousands of marks of the root.
+const CLEARS: u8 = b'c';
 /// No path segment starts with these bytes.
 const PATH_END: &[u8] = &[0, 0];
 
@@ -62,9 +64,9 @@ impl Excerpts {
             let writes = std::mem::take(&mut operation.writes);
             let record = records::encode(&pb::Operation::from(&*operation));
             batch.put(Family::Meta, &operation_key(dot, position), &record);
-            let of_key = key_prefix(dot, &operation.slot(&Path::root()));
+            let of_key = key_prefix(WRITES, dot, &operation.slot(&Path::root()));
             for write in writes.stream() {
-                let key = [
+                let mut key = [
                     &of_key[..],
                     write.path().as_bytes(),
                     PATH_END,
@@ -78,6 +80,10 @@ impl Excerpts {
                     write: Some(pb::SlotWrite::from(&*write)),
                 };
                 batch.put(Family::Meta, &key, &records::encode(&record));
+                if write.clears_below() {
+                    key[0] = CLEARS;
+                    batch.put(Family::Meta, &key, &records::encode(&record));
+                }
                 ordinal += 1;
                 earlier_additions += u32::from(matches!(*write, SlotWrite::Add { .. }));
                 if batch.size_bytes() >= BATCH_BYTES {
@@ -116,12 +122,12 @@ impl Excerpts {
                     Ok(())
                 })?;
             }
-            Scope::Slot(at) => self.find(dot, at, PATH_END, &mut writes)?,
-            Scope::SlotAndBelow(at) => self.find(dot, at, &[], &mut writes)?,
+            Scope::Slot(at) => self.find(WRITES, dot, at, PATH_END, &mut writes)?,
+            Scope::SlotAndBelow(at) => self.find(WRITES, dot, at, &[], &mut writes)?,
             Scope::SlotAndAbove(at) => {
-                self.find(dot, at, PATH_END, &mut writes)?;
+                self.find(WRITES, dot, at, PATH_END, &mut writes)?;
                 for path in at.path.above() {
-                    self.find(dot, &at.at(path), PATH_END, &mut writes)?;
+                    self.find(CLEARS, dot, &at.at(path), PATH_END, &mut writes)?;
                 }
             }
         }
@@ -148,12 +154,13 @@ impl Excerpts {
 
     fn find(
         &self,
+        kind: u8,
         dot: Dot,
         at: &SlotName,
         end: &[u8],
         found: &mut Writes,
     ) -> Result<(), StoreError> {
-        let from = [&key_prefix(dot, at)[..], at.path.as_bytes(), end].concat();
+        let from = [&key_prefix(kind, dot, at)[..], at.path.as_bytes(), end].concat();
         self.scan(from, |record| {
             let one: WritePb = records::decode(KIND, record)?;
             let write = SlotWrite::try_from(one.write.unwrap_or_default())?;
@@ -202,10 +209,10 @@ fn operation_key(dot: Dot, position: u32) -> Vec<u8> {
 }
 
 /// A collision only adds another key's operations to an excerpt.
-fn key_prefix(dot: Dot, at: &SlotName) -> Vec<u8> {
+fn key_prefix(kind: u8, dot: Dot, at: &SlotName) -> Vec<u8> {
     let hash: u64 =
         BuildHasherDefault::<DefaultHasher>::default().hash_one((&at.collection, &at.key));
-    let mut key = prefix(WRITES, dot);
+    let mut key = prefix(kind, dot);
     key.extend(hash.to_be_bytes());
     key
 }

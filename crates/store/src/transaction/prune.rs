@@ -12,10 +12,11 @@ use std::collections::VecDeque;
 
 use atoll_core::conflict::conflict_id;
 use atoll_core::content::Class;
-use atoll_core::entry::Scope;
+use atoll_core::entry::{IndexedEntry, Scope};
+use atoll_core::retries::TwinState as _;
 use atoll_core::slot::{HistoryEnd, Superseded};
 use atoll_core::state::{ReadState, SlotName};
-use atoll_core::{Dot, Entry, Slot, SlotWrite, Timestamp, VersionVector};
+use atoll_core::{Dot, Slot, Timestamp, VersionVector};
 
 use super::Transaction;
 use super::slots::{self, Overwritten, UNPRUNED};
@@ -267,9 +268,13 @@ impl Transaction<'_> {
         version: &Superseded,
         stable: &VersionVector,
     ) -> Result<(), StoreError> {
-        let clearing = |entry: &Entry| clears(entry, at).then(|| entry.context_at(at).cloned());
+        let clearing = |entry: &IndexedEntry| {
+            entry
+                .clears_below(at)
+                .then(|| entry.context_at(at).cloned())
+        };
         let Some(context) = self
-            .with_excerpt(version.dot, Scope::SlotAndAbove(at), clearing)?
+            .read_entry(version.dot, Scope::SlotAndAbove(at), clearing)?
             .flatten()
             .flatten()
         else {
@@ -327,15 +332,4 @@ fn forget(slot: &mut Slot, version: &Superseded) {
     if let Some(end) = slot.history.iter_mut().find(is_its) {
         end.first = version.dot.seq + 1;
     }
-}
-
-/// Whether an entry clears what lies below a slot.
-fn clears(entry: &Entry, at: &SlotName) -> bool {
-    let mut writes = entry.operations_on(at).flat_map(|o| o.writes.at(&at.path));
-    writes.any(|write| {
-        matches!(
-            *write,
-            SlotWrite::Assign { clear: true, .. } | SlotWrite::Sweep { .. }
-        )
-    })
 }

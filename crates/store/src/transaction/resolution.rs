@@ -4,15 +4,18 @@
 //! Versions of one origin are ordered, and what their writers' region had applied only grows: the first one
 //! of an origin that can have seen both is found by halving.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 
 use atoll_core::entry::Scope;
 use atoll_core::slot::{HistoryEnd, Superseded};
 use atoll_core::state::{LedgerRow, ReadState, SlotName};
 use atoll_core::view::{self, Lens};
-use atoll_core::{Content, Dot, Entry, Timestamp};
+use atoll_core::{Content, Dot, Timestamp, VersionVector};
 
 use super::Transaction;
+use super::entries::Lookahead;
 use crate::error::StoreError;
 use crate::records::slot_key;
 
@@ -70,15 +73,23 @@ impl Transaction<'_> {
                 // Once its entry has left the log, only its time tells.
                 if !self.offer(&above, write, &mut first)?
                     && version.time > row.second.time
-                    && self
-                        .with_excerpt(version.dot, Scope::Header, |_| ())?
-                        .is_none()
+                    && self.had_applied_both(version.dot, row)?.is_none()
                 {
                     first = first.into_iter().chain([write]).min();
                 }
             }
         }
         Ok(first)
+    }
+
+    /// Whether a reader of many rows should call [`Transaction::look_ahead`] before it asks about this slot.
+    pub(crate) fn needs_lookahead(&self, at: &SlotName) -> bool {
+        self.entries.borrow().needs_lookahead(at)
+    }
+
+    /// Announces the slots of the next rows, and those above them. This changes no result.
+    pub(crate) fn look_ahead(&mut self, slots: BTreeSet<SlotName>) {
+        self.entries.get_mut().lookahead = Lookahead::new(slots);
     }
 
     /// [`Transaction::resolution`] among the versions of the slot `at`, which is the row's or above it.
@@ -119,12 +130,33 @@ impl Transaction<'_> {
         if first.is_some_and(|known| known <= write) {
             return Ok(false);
         }
-        let context = self.context_of(&row.at, write.1)?;
-        let saw_both = context.is_some_and(|c| c.covers(row.first.dot) && c.covers(row.second.dot));
+        let both = [row.first.dot, row.second.dot];
+        let known = self
+            .entries
+            .borrow()
+            .lookahead
+            .has_seen(write.1, &row.at, both);
+        let saw_both = match known {
+            Some(saw_both) => saw_both,
+            None => self
+                .context_of(&row.at, write.1)?
+                .is_some_and(|c| c.covers(row.first.dot) && c.covers(row.second.dot)),
+        };
         if saw_both {
             *first = Some(write);
         }
         Ok(saw_both)
+    }
+
+    /// Whether an entry depends on both versions. `None` when the log does not have it.
+    fn had_applied_both(&self, dot: Dot, row: &LedgerRow) -> Result<Option<bool>, StoreError> {
+        let covers = |applied: &VersionVector| {
+            applied.covers(row.first.dot) && applied.covers(row.second.dot)
+        };
+        if let Some(applied) = self.entries.borrow().lookahead.dependencies(dot) {
+            return Ok(Some(covers(applied)));
+        }
+        self.with_excerpt(dot, Scope::Header, |entry| covers(&entry.dependencies))
     }
 
     /// The first superseded version of a class and origin whose region had applied both.
@@ -137,12 +169,9 @@ impl Transaction<'_> {
     ) -> Result<Option<Superseded>, StoreError> {
         let HistoryEnd { first, last, .. } = end;
         let (mut from, mut to) = (first, last.seq + 1);
-        let knew_both = |entry: &Entry| {
-            entry.dependencies.covers(row.first.dot) && entry.dependencies.covers(row.second.dot)
-        };
         let is_informed = |version: &Superseded| -> Result<bool, StoreError> {
             Ok(version.time >= row.second.time
-                && self.with_excerpt(version.dot, Scope::Header, knew_both)? == Some(true))
+                && self.had_applied_both(version.dot, row)? == Some(true))
         };
         // Pruning asks about the oldest conflicts, which the oldest versions resolve. One scan shows many of those.
         let (mut oldest, mut left) = (Ok(None), SCANNED_MAX);

@@ -1,12 +1,18 @@
 //! The ledger as it is read: pages, losers' values, and when a conflict was resolved.
 
+use std::ops::ControlFlow;
+use std::sync::atomic::Ordering;
+
 use atoll_core::intent::Action;
 use atoll_core::state::ConflictId;
 use atoll_core::{CollectionSpec, Content, DataType, Dot, Policy, Timestamp, UpdateDelete, wire};
+use atoll_store::engine::{Batch, Engine as _, Family};
 use atoll_store::log::LogReader;
 use atoll_store::query::{self, Conflict};
+use atoll_store::revisions::Span;
 
 use super::commands::{all_types, configure, having_seen, intent, name, patch, put, spec};
+use super::counting::Counting;
 use super::engines::{Kind, Seat, check, identity};
 use super::regions::Regions;
 use super::shown::conflicts;
@@ -312,4 +318,59 @@ fn a_long_ledger_is_listed_whole() {
     }
     others.settle();
     assert_eq!(listed(&others, &keep()).len(), 600);
+}
+
+/// Ten entries of 300 kB fit into the reader's cache. Thirty of 200 kB exceed its part for small entries.
+#[test]
+fn rows_that_alternate_between_resolving_batches_do_not_reload_them() {
+    for (batches, value_bytes, loads_max) in [(10_usize, 10_000_usize, 12_usize), (30, 20_000, 64)]
+    {
+        let mut regions = Regions::of(2, &keep());
+        let write = |number: usize, text: &str| intent("r", &number.to_string(), put(text));
+        for place in 0..2_usize {
+            let intents = Vec::from_iter((0..600).map(|number| write(number, &place.to_string())));
+            regions.write(place, 1, &intents);
+        }
+        regions.settle();
+        let (text, mut times) = (
+            format!("\"{}\"", "x".repeat(value_bytes)),
+            Vec::<Timestamp>::new(),
+        );
+        for first in 0..batches {
+            let numbers = (first..300).step_by(batches);
+            let intents = Vec::from_iter(numbers.map(|number| write(number, &text)));
+            let dot = regions.write(0, 50, &intents).unwrap();
+            times.push(time_of(&regions, dot));
+        }
+        let (engine, mut copy) = (Counting::default(), Batch::new());
+        for (family, key, record) in regions.seats[0].everything() {
+            if family != Family::Raft {
+                copy.put(family, &key, &record);
+            }
+        }
+        engine.commit(&copy).unwrap();
+        for is_descending in [false, true] {
+            let mut rows = 0_usize;
+            query::wanted_conflicts(
+                &engine,
+                regions.seats[0].region().catalog(),
+                Span {
+                    is_descending,
+                    ..Span::default()
+                },
+                &mut |_, _| ControlFlow::Continue(true),
+                &mut |row, _, resolved| {
+                    let number: usize = row.at.key.as_str().parse().unwrap();
+                    assert_eq!(resolved, (number < 300).then_some(times[number % batches]));
+                    rows += 1;
+                    false
+                },
+                &mut |_| true,
+            )
+            .unwrap();
+            assert_eq!(rows, 600);
+            let loads = engine.entries_read.swap(0, Ordering::Relaxed);
+            assert!(loads <= loads_max, "{loads} loads of {batches} batches");
+        }
+    }
 }
