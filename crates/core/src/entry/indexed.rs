@@ -104,6 +104,17 @@ impl IndexedEntry {
         }
     }
 
+    /// About the memory of its operations and decoded writes. Short ones take many times the size of their frame.
+    #[must_use]
+    pub fn decoded_bytes(&self) -> usize {
+        let operations = &self.entry.operations;
+        let decoded = operations
+            .iter()
+            .filter(|one| one.writes.packed_bytes().is_none());
+        let writes: usize = decoded.map(|one| one.writes.len()).sum();
+        size_of_val(operations.as_slice()) + writes * size_of::<SlotWrite>()
+    }
+
     /// As [`Entry::operations_on`].
     pub fn operations_on(&self, at: &SlotName) -> impl Iterator<Item = &Operation> {
         self.operations_at(self.positions(at))

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use atoll_core::entry::{IndexedEntry, Scope};
 use atoll_core::state::SlotName;
-use atoll_core::{Dot, Entry, Operation, SlotWrite, VersionVector, wire};
+use atoll_core::{Dot, Entry, VersionVector, wire};
 
 use super::excerpts::Excerpts;
 use super::overlay::Overlay;
@@ -23,8 +23,6 @@ const LARGE_ENTRIES_MAX: usize = 8;
 const READER_BYTES_MAX: usize = 32 << 20;
 /// Moving an entry to disk costs several decodes.
 const DECODES_MAX: usize = 4;
-/// An operation with more writes keeps them encoded.
-const DECODED_WRITES_MAX: usize = 7;
 /// A smaller entry is cheap to decode for each row.
 const SUMMARIZED_FROM_BYTES: usize = 16 << 10;
 const SUMMARIES_BYTES_MAX: usize = 8 << 20;
@@ -140,12 +138,12 @@ impl Entries {
         } else {
             &mut self.small
         };
+        let entry = IndexedEntry::new(entry);
         cache.bytes += if is_large && base.engine.is_none() {
-            bytes.max(decoded_bytes(&entry))
+            bytes.max(entry.decoded_bytes())
         } else {
             bytes
         };
-        let entry = IndexedEntry::new(entry);
         if bytes >= SUMMARIZED_FROM_BYTES {
             self.lookahead.summarize(dot, &entry);
         }
@@ -234,17 +232,9 @@ impl Lookahead {
     }
 }
 
-/// An estimate. Thousands of short operations take many times the memory of their frame.
-fn decoded_bytes(entry: &Entry) -> usize {
-    let of = |one: &Operation| {
-        size_of::<Operation>() + one.writes.len().min(DECODED_WRITES_MAX) * size_of::<SlotWrite>()
-    };
-    entry.operations.iter().map(of).sum()
-}
-
 #[cfg(test)]
 mod tests {
-    use atoll_core::{Level, Path, ReplicaId, Timestamp};
+    use atoll_core::{Level, Path, ReplicaId, SlotWrite, Timestamp};
 
     use super::*;
     use crate::engine::{Batch, Engine as _, MemoryEngine};
