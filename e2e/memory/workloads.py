@@ -152,6 +152,11 @@ def in_sequence(first: Request, second: Request) -> Request:
     return lambda node: first(node) and second(node)
 
 
+def may_fail(request: Request) -> Request:
+    """For a request that exceeds a limit. The node must still serve reads."""
+    return lambda node: request(node) or SMALL_READ(node)
+
+
 def first_few(write: Request, other: Request) -> Request:
     """For a short command that rewrites a large key. Apply runs those one at a time, so further copies would add time, but no memory."""
     count = itertools.count()
@@ -212,6 +217,24 @@ def commands(shrink: int) -> Workloads:
     yield "redis:transactions", redis(["MULTI"], *(["SET", n, b"x" * 1400] for n in range(10_000 // shrink)), ["EXEC"])
     yield "redis:scripts", redis(["EVAL", "return redis.call('GET', KEYS[1])", 1, "string"])
     yield "redis:channels", redis(["PUBLISH", "channel", value])
+    yield from amplified(shrink)
+
+
+def amplified(shrink: int) -> Workloads:
+    """Redis commands whose memory or time far exceeds the data that they load."""
+    text, names = "t" * (4000 // shrink), 249_000 // shrink
+    setup = redis(["SADD", "one", "a"], ["SET", "text", text], ["SADD", "texts", text], ["SADD", "long", b"m" * (8 * MIB // shrink)])
+    sample = ["SRANDMEMBER", "one", -(1_600_000 // shrink)]
+    yield "redis:sampling of one member", after(iter([setup]), redis(sample))
+    yield "redis:sampling beyond the limit", may_fail(redis(["SRANDMEMBER", "one", -8_000_000], also=b"at most"))
+    yield "redis:sampling in a write", first_few(redis(["MULTI"], ["INCR", "samples"], [*sample[:2], -names], ["EXEC"]), SMALL_READ)
+    yield "redis:sorting with repeated patterns", redis(["SORT_RO", "texts", "ALPHA", *["GET", "#"] * 8000])
+    yield "redis:strings MGET of one key", redis(["MGET", *["text"] * 8000])
+    yield "redis:common_part of long strings", redis(["LCS", "text", "text", "LEN"])
+    yield "redis:combining a long member", first_few(redis(["SDIFFSTORE", "difference", "long", *["absent"] * names]), SMALL_READ)
+    yield "redis:about COMMAND INFO", redis(["COMMAND", "INFO", *["get"] * names])
+    reports = redis(["MULTI"], *[["COMMAND"]] * (10_000 // shrink), ["EXEC"], also=b"reply omitted")
+    yield "redis:transactions of node commands", may_fail(reports)
 
 
 def databases(shrink: int) -> Workloads:

@@ -46,7 +46,8 @@ pub(crate) enum Retains {
     Response,
     /// Everything, but the read enforces this limit in bytes itself.
     UpTo(usize),
-    /// Like `UpTo`, for a read that reserves or keeps memory for other data than it has loaded, so that the amounts add up.
+    /// Like `UpTo`, for a read that keeps other data than it has loaded, so that the amounts add up.
+    /// What it announces includes the loaded data, so only the larger of those two counts.
     Additive(usize),
 }
 
@@ -209,6 +210,8 @@ struct Usage {
     total_bytes: usize,
     /// See [`Read::keep_memory`].
     kept_bytes: usize,
+    /// The largest argument of [`Read::reserve_memory`].
+    announced_bytes: usize,
     /// Why the reservation could not grow, and to how many bytes. The read's own result is void then.
     shortage: Option<(MemoryError, usize)>,
     /// See [`Read::count_rejected`].
@@ -220,10 +223,10 @@ impl Usage {
     /// Reserves for the loaded records, and for what the read keeps or has `announced`.
     fn cover(&mut self, current_bytes: usize, announced: usize) -> Result<(), EngineError> {
         let loaded: usize = self.retains.bytes(current_bytes, self.total_bytes);
-        let held: usize = self.kept_bytes + announced;
+        self.announced_bytes = self.announced_bytes.max(announced);
         let bytes: usize = match self.retains {
-            Retains::Additive(_) => loaded + held,
-            Retains::Response | Retains::UpTo(_) => loaded.max(held),
+            Retains::Additive(_) => self.kept_bytes + loaded.max(self.announced_bytes),
+            Retains::Response | Retains::UpTo(_) => loaded.max(self.kept_bytes + announced),
         };
         self.grow_to(bytes)
     }
@@ -262,6 +265,7 @@ impl Meter {
             may_borrow,
             total_bytes: 0,
             kept_bytes: 0,
+            announced_bytes: 0,
             shortage: None,
             is_counting: false,
             counted_bytes: 0,
@@ -542,6 +546,19 @@ mod tests {
         read.keep_memory(30 * MIB).unwrap();
         assert_eq!(budget.reserved_bytes(Pool::Reads), 120 * MIB);
         assert!(meter.charge(40 * MIB, MIB).is_err());
+    }
+
+    #[test]
+    fn a_redis_reads_working_memory_includes_its_loaded_data() {
+        let (engine, budget) = (MemoryEngine::default(), limited(512));
+        let meter = meter_of(&budget, crate::mixed::DRAFT, false);
+        let read = Metered(&engine, &meter);
+        meter.charge(40 * MIB, MIB).unwrap();
+        read.reserve_memory(30 * MIB).unwrap();
+        assert_eq!(budget.reserved_bytes(Pool::Reads), 40 * MIB);
+        read.reserve_memory(100 * MIB).unwrap();
+        read.keep_memory(10 * MIB).unwrap();
+        assert_eq!(budget.reserved_bytes(Pool::Reads), 110 * MIB);
     }
 
     #[test]

@@ -8,12 +8,13 @@ use tokio::time::Instant;
 
 use atoll_api::http::WriteConcern;
 use atoll_core::expand::Failure;
+use atoll_core::intent::Rejection;
 use atoll_core::permission::Verb;
 use atoll_core::state::SlotName;
 use atoll_core::types::mixed::{
     Batch, Call, Draft, Outcome, Protocol, Reply, Scope, Watched, names,
 };
-use atoll_core::{CollectionName, Dot, VersionVector};
+use atoll_core::{Allowance, CollectionName, Dot, VersionVector};
 use atoll_store::engine::Read;
 use atoll_store::mixed::Space;
 use atoll_store::{StoreError, Written};
@@ -23,6 +24,8 @@ use super::{Data, DataError, Retains, Write};
 
 /// A draft limits what it loads, and reserves separately what it keeps of a streamed key.
 pub(crate) const DRAFT: Retains = Retains::Additive(256 << 20);
+/// A short read reserves nothing. Beyond this much memory, it starts again as a long read.
+const SHORT_READ: Allowance = Allowance(4);
 
 /// Commands that are chosen one by one, as a script does. They see one instant, and change nothing yet.
 pub struct Trial<'a> {
@@ -59,6 +62,11 @@ impl Trial<'_> {
             self.writes.push(call);
         }
         Ok(reply)
+    }
+
+    /// See [`Draft::keep_reply`].
+    pub fn keep_reply(&self, bytes: usize) -> Outcome<()> {
+        self.draft.keep_reply(bytes)
     }
 
     /// See [`Draft::resolve_last_ids`].
@@ -126,8 +134,8 @@ impl Data {
             self.check_call(&batch.scope, call)?;
         }
         let catalog = self.catalog();
-        let run = move |data: &Data, read: &dyn Read, batch: &Batch| {
-            Space::stored(read, &catalog).draft(
+        let run = move |data: &Data, read: &dyn Read, batch: &Batch, allowance: Allowance| {
+            Space::stored(read, &catalog).within(allowance).draft(
                 &batch.scope,
                 data.node().time().expiry_time(),
                 |mut draft| {
@@ -145,15 +153,16 @@ impl Data {
                 Ok(self
                     .0
                     .record_loads
-                    .attempt(read, None, |read| run(self, read, batch)))
+                    .attempt(read, None, |read| run(self, read, batch, SHORT_READ)))
             })?
+            && !matches!(replies, Err(Failure::Rejected(Rejection::NeedsMemory(_))))
         {
             return replies.map_err(failed);
         }
         let batch = batch.clone();
         Box::pin(self.long_read(
             DRAFT,
-            move |data, read| Ok(run(data, read, &batch)),
+            move |data, read| Ok(run(data, read, &batch, Allowance::default())),
             |_, replies, _| replies.map_err(failed),
         ))
         .await

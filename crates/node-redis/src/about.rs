@@ -6,7 +6,7 @@ use std::sync::Mutex;
 use bytes::Bytes;
 
 use atoll_core::types::mixed::{
-    COMMANDS, Call, Command, Effect, Keys, Reply, VALUE_BYTES_MAX, glob,
+    COMMANDS, Call, Command, Effect, Keys, Protocol, Reply, VALUE_BYTES_MAX, glob,
 };
 
 use crate::client::Client;
@@ -71,9 +71,6 @@ pub(crate) fn answer(redis: &Redis, call: &Call) -> Answer<Reply> {
             );
         }
         ("command", None | Some("info"), []) => Reply::array(COMMANDS.iter().map(described)),
-        ("command", Some("info"), names) => {
-            Reply::array(names.iter().map(|name| Command::named(name).map(described)))
-        }
         ("command", Some("count"), []) => COMMANDS.len().into(),
         ("command", Some("list"), []) => Reply::array(COMMANDS.iter().map(|command| command.name)),
         ("command", Some("getkeys"), [_, ..]) => {
@@ -89,6 +86,25 @@ pub(crate) fn answer(redis: &Redis, call: &Call) -> Answer<Reply> {
         ("config", ..) => return Err(refusals::subcommand(call, "GET, SET, RESETSTAT")),
         _ => return Err(call.command.wrong_arity().into()),
     })
+}
+
+/// Whether a node command changes nothing, and can have a far larger reply than request.
+pub(crate) fn is_report(command: &Command) -> bool {
+    matches!(command.name, "command" | "info" | "pubsub")
+}
+
+/// The encoded reply to `COMMAND INFO` with names. One [`Reply`] for all names would take several times the memory.
+pub(crate) fn command_info(names: &[Bytes], protocol: Protocol) -> Bytes {
+    let mut known = BTreeMap::<Option<&str>, Bytes>::new();
+    let mut out: Vec<u8> = format!("*{}\r\n", names.len()).into_bytes();
+    for name in names {
+        let command: Option<&Command> = Command::named(name);
+        let encoded: &Bytes = known
+            .entry(command.map(|one| one.name))
+            .or_insert_with(|| command.map_or(Reply::Nil, described).encoded(protocol));
+        out.extend_from_slice(encoded);
+    }
+    out.into()
 }
 
 fn described(command: &Command) -> Reply {
@@ -142,10 +158,11 @@ fn get_settings(redis: &Redis, patterns: &[Bytes]) -> Reply {
                 .map(|name| (name, value.to_string())),
         );
     }
+    let patterns = Vec::from_iter(patterns.iter().map(|pattern| lower(pattern)));
     all.retain(|name, _| {
         patterns
             .iter()
-            .any(|pattern| glob::matches(lower(pattern).as_bytes(), name.as_bytes()))
+            .any(|pattern| glob::matches(pattern.as_bytes(), name.as_bytes()))
     });
     Reply::Map(
         all.into_iter()
@@ -174,4 +191,18 @@ pub(crate) fn set_settings(client: &Client, pairs: &[Bytes]) -> Answer<()> {
     }
     *locked(&redis.settings.0) = layouts;
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn command_info_describes_repeated_and_unknown_names() {
+        let names: [Bytes; 4] = ["get", "absent", "set", "GET"].map(Bytes::from);
+        let expected = Reply::array(names.iter().map(|name| Command::named(name).map(described)));
+        for protocol in [Protocol::Resp2, Protocol::Resp3] {
+            assert_eq!(command_info(&names, protocol), expected.encoded(protocol));
+        }
+    }
 }

@@ -185,10 +185,11 @@ impl Connection {
         closed.unwrap_or_else(|| DataError::from(error).into())
     }
 
-    /// Replaces a read's large reply with a retryable error if the node cannot buffer it.
+    /// Replaces the large reply of a read or report with a retryable error if the node cannot buffer it.
     fn admit_reply(&mut self, command: &str, reply: Bytes) -> Answer<Bytes> {
         if reply.len() > memory::UNCOUNTED_BYTES
-            && Command::named(command.as_bytes()).is_some_and(|one| one.effect == Effect::Reads)
+            && Command::named(command.as_bytes())
+                .is_some_and(|one| one.effect == Effect::Reads || about::is_report(one))
         {
             self.reserve(reply.len()).map_err(DataError::from)?;
         }
@@ -326,7 +327,7 @@ impl Connection {
             ("flushdb" | "flushall", _) => self.client.flush(&call).await?,
             ("xread", _) => return self.read_streams(call).await,
             ("wait", _) => self.wait(&call).await?,
-            (_, Effect::Node) => self.answer_by_node(&call).await?,
+            (_, Effect::Node) => return self.answer_by_node(&call).await,
             (_, Effect::Blocks(kind)) => return self.block(call, kind).await,
             (_, Effect::Reads | Effect::Writes | Effect::Script) => {
                 return self.client.run_one(call).await;
@@ -336,7 +337,22 @@ impl Connection {
     }
 
     /// What concerns no key, and may be part of a transaction.
-    pub(crate) async fn answer_by_node(&mut self, call: &Call) -> Answer<Reply> {
+    pub(crate) async fn answer_by_node(&mut self, call: &Call) -> Answer<Bytes> {
+        if about::is_report(call.command) || call.command.name == "config" {
+            // A transaction or pipeline can repeat these slow commands thousands of times.
+            tokio::task::yield_now().await;
+        }
+        if let ("command", [verb, names @ ..]) = (call.command.name, &call.arguments[..])
+            && verb.eq_ignore_ascii_case(b"info")
+            && !names.is_empty()
+        {
+            return Ok(about::command_info(names, self.client.protocol));
+        }
+        let reply: Reply = self.node_reply(call).await?;
+        Ok(reply.encoded(self.client.protocol))
+    }
+
+    async fn node_reply(&mut self, call: &Call) -> Answer<Reply> {
         match (call.command.name, &call.arguments[..]) {
             ("ping", said @ ([] | [_])) if self.only_listens() => {
                 Ok(Reply::array([Bytes::from("pong"), said.concat().into()]))

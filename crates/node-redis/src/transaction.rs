@@ -5,7 +5,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use atoll_core::types::mixed::{Batch, Call, Effect, Reply, Watched};
+use atoll_node_data::DataError;
 
+use crate::about;
 use crate::client::Client;
 use crate::connection::Connection;
 use crate::memory::{self, REQUEST_BYTES_MAX};
@@ -13,6 +15,12 @@ use crate::refusals::{self, Answer, Refused};
 
 const CALLS_MAX: usize = 10_000;
 const TOO_LARGE: &str = "ERR the transaction is too large: the limits are 10,000 commands and 16 MiB, including watched keys; split it";
+/// Of all replies to a transaction's node commands.
+const NODE_REPLIES_BYTES_MAX: usize = 128 << 20;
+/// A reply of this size is never omitted. That includes the success of every node command with an effect.
+const SHORT_REPLY_BYTES: usize = 256;
+/// Not `TRYAGAIN`, because the transaction has committed.
+const OMITTED: &str = "ERR reply omitted: the transaction ran, but its replies exceed 128 MiB or the free memory; send this command separately";
 
 #[derive(Default)]
 pub(crate) struct Transaction {
@@ -150,7 +158,7 @@ impl Connection {
             watched,
             is_spoiled,
             rejection,
-            bytes: _,
+            bytes,
         } = self.transaction.end().ok_or("ERR EXEC without MULTI")?;
         if let Some(why) = rejection {
             return Err(why.into());
@@ -188,18 +196,49 @@ impl Connection {
         if replies.is_empty() {
             return Ok(Reply::NilArray.encoded(self.client.protocol));
         }
-        let (mut all, mut replies) = (
-            format!("*{}\r\n", calls.len()).into_bytes(),
-            replies.into_iter(),
-        );
-        for call in &calls {
-            let answer = match call.command.effect {
-                Effect::Node => self
-                    .answer_by_node(call)
-                    .await
-                    .map(|reply| reply.encoded(self.client.protocol)),
-                _ => replies.next().ok_or(Refused::Close),
+        self.complete(&calls, replies, bytes).await
+    }
+
+    /// Runs the node commands, and merges their replies with those of the commands on keys.
+    async fn complete(
+        &mut self,
+        calls: &[Call],
+        replies: Vec<Bytes>,
+        calls_bytes: usize,
+    ) -> Answer<Bytes> {
+        let held_bytes: usize = calls_bytes + replies.iter().map(Bytes::len).sum::<usize>();
+        // Only a transaction that has changed nothing yet can be retried.
+        if held_bytes > memory::UNCOUNTED_BYTES
+            && let Err(error) = self.reserve(held_bytes)
+            && calls
+                .iter()
+                .all(|call| matches!(call.command.effect, Effect::Reads | Effect::Node))
+        {
+            return Err(DataError::from(error).into());
+        }
+        let mut all: Vec<u8> = format!("*{}\r\n", calls.len()).into_bytes();
+        let (mut replies, mut node_bytes, mut is_full) = (replies.into_iter(), 0_usize, false);
+        for call in calls {
+            if call.command.effect != Effect::Node {
+                all.extend_from_slice(&replies.next().ok_or(Refused::Close)?);
+                continue;
+            }
+            let mut answer: Answer<Bytes> = if is_full && about::is_report(call.command) {
+                Err(OMITTED.into())
+            } else {
+                self.answer_by_node(call).await
             };
+            let reply_bytes: usize = answer.as_ref().map_or(0, Bytes::len);
+            node_bytes += reply_bytes;
+            // The replies are copied once more, into the output buffer.
+            if reply_bytes > SHORT_REPLY_BYTES
+                && (is_full
+                    || node_bytes > NODE_REPLIES_BYTES_MAX
+                    || self.reserve(held_bytes + 2 * node_bytes).is_err())
+            {
+                is_full = true;
+                answer = Err(OMITTED.into());
+            }
             all.extend_from_slice(&self.client.or_error(answer)?);
         }
         Ok(all.into())

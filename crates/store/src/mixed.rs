@@ -51,6 +51,12 @@ impl<'a> Space<'a> {
         }
     }
 
+    /// Makes a draft fail with [`Rejection::NeedsMemory`] beyond `allowance`.
+    #[must_use]
+    pub fn within(self, allowance: Allowance) -> Self {
+        Space { allowance, ..self }
+    }
+
     pub(crate) fn applying(
         tx: &'a Transaction<'a>,
         catalog: &'a Catalog,
@@ -74,7 +80,7 @@ impl<'a> Space<'a> {
         allowance: Allowance,
     ) -> Self {
         Space {
-            removed: Extent::within(allowance),
+            removed: Extent::within(allowance, 0),
             ..Space::applying(tx, catalog, allowance)
         }
     }
@@ -231,6 +237,14 @@ impl Keyspace for Space<'_> {
     fn keep_memory(&self, bytes: usize) -> Outcome<()> {
         match self.state {
             State::Stored(read) => self.noted(read.keep_memory(bytes).map_err(StoreError::from)),
+            State::Applying(_) => Ok(()),
+        }
+    }
+
+    fn reserve_memory(&self, bytes: usize) -> Outcome<()> {
+        match self.state {
+            State::Stored(read) => self.noted(read.reserve_memory(bytes).map_err(StoreError::from)),
+            // The allowance is already reserved.
             State::Applying(_) => Ok(()),
         }
     }

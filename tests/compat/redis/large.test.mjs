@@ -132,3 +132,29 @@ test("idle workers and the connections of unfinished small requests end before t
     await until("the node serves new clients", () => store.client().then((redis) => redis("set a 1")).then((reply) => /OK/.test(reply), () => false));
   }
 });
+
+test("short commands with huge replies stay within the memory budget", async (t) => {
+  process.env.ATOLL_MEMORY_LIMIT = String(256 << 20);
+  const store = await nodes().finally(() => delete process.env.ATOLL_MEMORY_LIMIT);
+  t.after(() => store.stop());
+  const [redis, subscriber, reader] = [await store.client(), await store.client(), await store.client()];
+  const value = "v".repeat(100_000);
+  await redis("rpush", "l", value);
+  const sort = (/** @type {number} */ copies) => `sort_ro l alpha${" get #".repeat(copies)}`;
+  assert.deepEqual(await redis(sort(30)), Array(30).fill(value));
+  assert.match(await redis(sort(1300)), /^-.*memory/);
+  assert.match(await redis("eval", "return #redis.call(unpack(ARGV))", 0, ...sort(1300).split(" ")), /^-.*memory/);
+
+  await subscriber.pipeline(Array.from({ length: 1000 }, (_, n) => ["subscribe", String(n).padStart(1000, "c")]));
+  await reader.pipeline(["multi", ...Array(500).fill("pubsub channels"), "incr runs", "ping"]);
+  // The test client is too slow to parse this reply.
+  let [bytes, tail] = [0, ""];
+  reader.socket.removeAllListeners("data").on("data", (more) => {
+    bytes += more.length;
+    tail = (tail + more).slice(-300);
+  });
+  reader.socket.write(encoded(["exec"]));
+  await until("EXEC has replied", async () => tail.endsWith("+PONG\r\n"));
+  assert.match(tail, /-ERR reply omitted.*\r\n:1\r\n/);
+  assert.ok(bytes > 1e6 && bytes < 129 << 20, `${bytes} bytes`);
+});

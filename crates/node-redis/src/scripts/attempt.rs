@@ -187,7 +187,7 @@ impl Attempt<'_> {
             let detail = "a script's reply can be at most 64 MiB; read less at once";
             return Err(Rejection::TooLarge(detail.into()).into());
         }
-        Ok(())
+        self.trial.keep_reply(bytes)
     }
 
     fn respond(&mut self, request: Vec<u8>) -> Outcome<Vec<u8>> {

@@ -137,7 +137,7 @@ impl Batch {
         if draft.finds_unchanged(&self.watched)? {
             for call in &self.calls {
                 draft.run(call)?.encode(self.protocol, &mut out);
-                draft.effort.end_command(out.len())?;
+                draft.keep_reply(out.len())?;
                 replies.push(out.split().freeze());
             }
         }

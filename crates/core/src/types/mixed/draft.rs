@@ -28,7 +28,7 @@ pub struct Draft<'a> {
     pub(super) now_ms: u64,
     /// A change to what a command stores must depend on this level, because all versions apply the same log.
     pub(super) level: Level,
-    pub(super) effort: Rc<Effort>,
+    pub(super) effort: Rc<Effort<'a>>,
     keys: BTreeMap<SlotName, Box<KeyDraft<'a>>>,
     /// The stored kinds of the large keys that were listed.
     listed_kinds: RefCell<BTreeMap<Key, Option<Kind>>>,
@@ -51,7 +51,7 @@ impl<'a> Draft<'a> {
             now_ms,
             // A region can declare and read a Mixed collection before the store has reached its level.
             level: level.max(Level::MIXED),
-            effort: Rc::new(Effort::new(level, space.allowance())),
+            effort: Rc::new(Effort::new(space, level)),
             keys: BTreeMap::new(),
             listed_kinds: RefCell::default(),
             drawn: 0,
@@ -76,7 +76,7 @@ impl<'a> Draft<'a> {
         self.drawn = call.seed;
         self.needs_all = call.needs_all_members();
         let (is_removal, is_derived) = (call.is_removal(self.now_ms), call.is_read_modify_write());
-        self.effort.has_written.set(false);
+        self.effort.begin_command();
         match call.command.run(self, &call.arguments) {
             Err(Fault::Error(error)) if self.effort.has_written.get() => {
                 let (_code, why) = error.split_once(' ').unwrap_or_default();
@@ -95,6 +95,14 @@ impl<'a> Draft<'a> {
             }
             outcome => outcome,
         }
+    }
+
+    /// Counts an encoded reply that the caller keeps until the draft ends.
+    ///
+    /// # Errors
+    /// When the memory is unavailable.
+    pub fn keep_reply(&self, bytes: usize) -> Outcome<()> {
+        self.effort.end_command(bytes)
     }
 
     /// A delete for each expired key from which a command tried to remove something.
@@ -336,7 +344,7 @@ impl<'a> Draft<'a> {
 fn read<'a>(
     space: &'a dyn Keyspace,
     root: SlotName,
-    effort: &Rc<Effort>,
+    effort: &Rc<Effort<'a>>,
     now_ms: u64,
     needs_all: bool,
 ) -> Outcome<KeyDraft<'a>> {

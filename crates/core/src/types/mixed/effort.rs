@@ -1,14 +1,21 @@
 //! Bounds the time and memory of a draft, alike on every node. Work has a fixed limit, and memory has the request's [`Allowance`].
+//!
+//! Outside apply, the same count reserves the node's memory. A command must therefore count memory before allocating it.
 
 use std::cell::Cell;
 
-use super::{Fault, Outcome};
+use super::{Fault, Keyspace, Outcome};
 use crate::extent::ENTRY_BYTES_MAX;
 use crate::intent::Rejection;
 use crate::{Allowance, Level};
 
-#[derive(Default)]
-pub(super) struct Effort {
+/// Reservations grow in these steps. The first is free, so a small draft never reserves.
+const STEP_BYTES: usize = 256 << 10;
+
+pub(super) struct Effort<'a> {
+    space: &'a dyn Keyspace,
+    /// The peak of [`Effort::memory_bytes`], rounded up to a step.
+    reserved: Cell<usize>,
     spent: Cell<usize>,
     /// The bytes of the values that the draft would write now.
     held: Cell<usize>,
@@ -23,7 +30,7 @@ pub(super) struct Effort {
 }
 
 /// In about the bytes that they hold, or that take as long.
-impl Effort {
+impl<'a> Effort<'a> {
     pub(super) const MAX: usize = 256 << 20;
     /// From here on, apply reads a string again instead of keeping it.
     pub(super) const KEPT: usize = 8 << 20;
@@ -34,11 +41,17 @@ impl Effort {
     /// The memory of an edit, or of an intent, beside its name and value.
     pub(super) const EDIT: usize = 320;
 
-    pub(super) fn new(level: Level, allowance: Allowance) -> Effort {
+    pub(super) fn new(space: &'a dyn Keyspace, level: Level) -> Self {
         Effort {
             limits_held: level >= Level::EXACT_LIMITS,
-            allowance,
-            ..Effort::default()
+            allowance: space.allowance(),
+            space,
+            reserved: Cell::new(STEP_BYTES),
+            spent: Cell::new(0),
+            held: Cell::new(0),
+            kept: Cell::new(0),
+            transient: Cell::new(0),
+            has_written: Cell::new(false),
         }
     }
 
@@ -55,6 +68,14 @@ impl Effort {
         self.spend(Effort::READ + 2 * bytes)
     }
 
+    /// Fails early if reading this many elements is certain to exceed the limit on work.
+    pub(super) fn check_reads(&self, count: usize) -> Outcome<()> {
+        if count > Effort::MAX.saturating_sub(self.spent()) / Effort::READ {
+            return Err(Effort::exceeded());
+        }
+        Ok(())
+    }
+
     pub(super) fn write(&self, name_bytes: usize, value_bytes: usize) -> Outcome<()> {
         self.work(Effort::WRITE + name_bytes + value_bytes)?;
         self.keep(Effort::EDIT + name_bytes)
@@ -64,7 +85,7 @@ impl Effort {
     pub(super) fn hold(&self, bytes: usize) -> Outcome<()> {
         self.held.set(self.held.get() + bytes);
         if !self.limits_held || self.held.get() <= ENTRY_BYTES_MAX {
-            return self.check_memory(0);
+            return self.reserve();
         }
         Err(Rejection::TooLarge(format!(
             "the write is larger than {ENTRY_BYTES_MAX} bytes; split it"
@@ -80,19 +101,35 @@ impl Effort {
     pub(super) fn spend(&self, more: usize) -> Outcome<()> {
         self.work(more)?;
         self.transient.set(self.transient.get() + more);
-        self.check_memory(0)
+        self.reserve()
     }
 
     /// Counts memory until the draft ends.
     pub(super) fn keep(&self, bytes: usize) -> Outcome<()> {
         self.kept.set(self.kept.get() + bytes);
-        self.check_memory(0)
+        self.reserve()
+    }
+
+    /// Frees the previous command's memory, whose reply a script does not keep.
+    pub(super) fn begin_command(&self) {
+        self.transient.set(0);
+        self.has_written.set(false);
     }
 
     /// Of what the command has read, only its encoded reply remains.
     pub(super) fn end_command(&self, reply_bytes: usize) -> Outcome<()> {
         self.transient.set(0);
         self.keep(reply_bytes)
+    }
+
+    fn reserve(&self) -> Outcome<()> {
+        self.check_memory(0)?;
+        if self.memory_bytes() > self.reserved.get() {
+            let bytes: usize = self.memory_bytes().next_multiple_of(STEP_BYTES);
+            self.space.reserve_memory(bytes)?;
+            self.reserved.set(bytes);
+        }
+        Ok(())
     }
 
     /// Checks that the allowance has room for `more` bytes.

@@ -20,7 +20,7 @@ const LATEST_MS: u64 = 250_000_000_000_000;
 
 pub(super) struct KeyDraft<'a> {
     stored: Box<dyn Stored + 'a>,
-    effort: Rc<Effort>,
+    effort: Rc<Effort<'a>>,
     now_ms: u64,
     /// The kind that the command at hand works with.
     pub(super) kind: Kind,
@@ -71,7 +71,7 @@ impl Edited {
 }
 
 impl<'a> KeyDraft<'a> {
-    pub(super) fn new(stored: Box<dyn Stored + 'a>, effort: Rc<Effort>, now_ms: u64) -> Self {
+    pub(super) fn new(stored: Box<dyn Stored + 'a>, effort: Rc<Effort<'a>>, now_ms: u64) -> Self {
         let has_expired = stored.expires().is_some_and(|at| at <= now_ms);
         let parts = if has_expired { &[] } else { stored.parts() };
         let length = |kind| {
@@ -278,7 +278,8 @@ impl<'a> KeyDraft<'a> {
         self.changes.get(&self.kind)?.edited.get(id)
     }
 
-    fn by_id(&self, id: &Bytes) -> Outcome<Option<Element>> {
+    /// Looks up an [`element::id`].
+    pub(super) fn by_id(&self, id: &Bytes) -> Outcome<Option<Element>> {
         let found = match self.edited(id) {
             Some(Edited { edit, value }) => value.clone().map(|value| Element {
                 name: edit.name.clone(),

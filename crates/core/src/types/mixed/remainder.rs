@@ -25,7 +25,7 @@ impl Remainder {
         space: &dyn Keyspace,
         root: &SlotName,
         outlived: Outlived,
-        effort: &Effort,
+        effort: &Effort<'_>,
     ) -> Outcome<Remainder> {
         let (mut rows, mut digest) = (BTreeMap::<Kind, Vec<Box<[u8]>>>::new(), 0_u64);
         let mut bytes = 0_usize;

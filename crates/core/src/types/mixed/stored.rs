@@ -33,6 +33,8 @@ pub trait Keyspace {
     fn streaming(&self, work: &mut dyn FnMut() -> Outcome<()>) -> Outcome<()>;
     /// Reserves memory for what a draft keeps of such reads.
     fn keep_memory(&self, bytes: usize) -> Outcome<()>;
+    /// Reserves the total that a draft is about to hold, including the data that it has loaded.
+    fn reserve_memory(&self, bytes: usize) -> Outcome<()>;
     /// The memory that a draft may hold.
     fn allowance(&self) -> Allowance;
     /// Visits the slots below a key's root or another slot, without holding them all.
@@ -187,7 +189,7 @@ impl<'a> MixedKey<'a> {
     pub(super) fn read(
         space: &'a dyn Keyspace,
         root: SlotName,
-        effort: &Effort,
+        effort: &Effort<'_>,
         now_ms: u64,
     ) -> Outcome<MixedKey<'a>> {
         let string = space.slot(&root.at(Kind::String.path(b"")))?;

@@ -64,7 +64,7 @@ impl<'a> TypedKey<'a> {
         space: &'a dyn Keyspace,
         lens: Lens<'a>,
         root: SlotName,
-        effort: &Rc<Effort>,
+        effort: &Rc<Effort<'a>>,
         now_ms: u64,
         needs_all: bool,
     ) -> Outcome<TypedKey<'a>> {

@@ -1,13 +1,14 @@
-//! Redis reads of a Set or Map that do not load the whole key.
+//! Redis reads of a Set or Map that do not load the whole key, and the memory that Redis reads reserve.
 
 use std::ops::Bound;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
 
-use atoll_core::intent::Action;
+use atoll_core::expand::Failure;
+use atoll_core::intent::{Action, Rejection};
 use atoll_core::types::mixed::Reply;
-use atoll_core::{Level, UpdateDelete};
+use atoll_core::{Allowance, Level, UpdateDelete};
 use atoll_dice::Dice;
 use atoll_store::engine::{Direction, EngineError, Family, Read, Visit};
 use atoll_store::mixed::Space;
@@ -17,7 +18,7 @@ use super::commands::{at, intent, ops};
 use super::deferred_deletes::{has_slices, write};
 use super::engines::Seat;
 use super::large::regions_with;
-use super::redis_clients::batch;
+use super::redis_clients::{Pair, batch};
 use super::regions::Regions;
 
 const STRINGS: &str = r#""1" "1\uf77f" "\uf77f1" "1.0" "0" "true" "[1]" "é" "\uf7c3\uf7a9" "\uf7ff" "" "\"1\"" "LONG" "LONGer""#;
@@ -145,6 +146,71 @@ fn small_keys_and_repeated_fields_are_read_once() {
         kept_bytes(seat, STREAM, &format!("hmget m:k {absent} a b a b")),
         kept_bytes(seat, STREAM, &format!("hmget m:k {absent} a b"))
     );
+}
+
+#[test]
+fn reads_of_small_keys_reserve_their_working_memory() {
+    let (mut pair, value) = (Pair::new(None), "v".repeat(1000));
+    pair.run(
+        0,
+        2,
+        &format!("sadd s a, zadd z 1 a, hset h a {value}, rpush l {value}, set k {value}"),
+    );
+    let seat: &Seat = &pair.0.seats[0];
+    let fits = |limit_mib: usize, line: &str| {
+        let read = Budget {
+            read: &**seat.engine(),
+            limit_bytes: limit_mib << 20,
+            kept_bytes: AtomicUsize::new(0),
+        };
+        run(seat, &read, 3, "exists k", line).is_some()
+    };
+    let rejection = |line: &str| {
+        let commands = batch(line, 0);
+        let space = Space::stored(&**seat.engine(), seat.region().catalog()).within(Allowance(1));
+        let result = space.draft(&commands.scope, at(3).millis(), |mut draft| {
+            commands.run(&mut draft)
+        });
+        let Err(Failure::Rejected(rejection)) = result else {
+            panic!("{line:.30} was not rejected");
+        };
+        rejection
+    };
+    for line in [
+        "srandmember s -10000".to_owned(),
+        "zrandmember z -10000".to_owned(),
+        "hrandfield h -500".to_owned(),
+        "lcs k k".to_owned(),
+        format!("sort_ro l alpha{}", " get #".repeat(1000)),
+        format!("mget{}", " k".repeat(1000)),
+        format!("hmget h{}", " a".repeat(500)),
+    ] {
+        assert!(!fits(1, &line) && fits(4, &line), "{line:.30}");
+        assert!(matches!(rejection(&line), Rejection::NeedsMemory(_)));
+    }
+    // The calls of a script do not add up.
+    assert!(fits(1, &["srandmember s -1000"; 20].join(", ")));
+    assert!(matches!(
+        rejection("srandmember s -8000000"),
+        Rejection::TooLarge(_)
+    ));
+}
+
+#[test]
+fn set_operations_distinguish_long_members_with_a_common_prefix() {
+    let mut pair = Pair::new(None);
+    pair.run(
+        0,
+        2,
+        &lengthen("sadd a LONG1 LONG2, sadd b LONG2 LONG3, sdiffstore d a x b x"),
+    );
+    for (line, expected) in [
+        ("smembers d", "LONG1"),
+        ("sdiff b x a x", "LONG3"),
+        ("sinter a b a", "LONG2"),
+    ] {
+        assert_eq!(pair.read(0, 3, line), lengthen(expected), "{line}");
+    }
 }
 
 fn pad(regions: &mut Regions) {

@@ -19,6 +19,12 @@ struct Source<'a> {
     weight: f64,
 }
 
+impl Source<'_> {
+    fn weigh(&self, value: &[u8]) -> f64 {
+        self.weight * numbers::float(value).unwrap_or(1.0)
+    }
+}
+
 pub(super) fn sets(draft: &mut Draft<'_>, args: &mut Arguments<'_>) -> Outcome<Reply> {
     let target = args.is("store").then(|| args.next()).transpose()?;
     let sources = sources(draft, args.rest, Kind::Set)?;
@@ -136,28 +142,45 @@ fn combine(
     if !is_difference {
         sources.sort_by_key(|source| source.length);
     }
-    for (place, source) in sources.iter().enumerate() {
-        let key = draft.any(source.name)?;
-        let weighed = |value: &[u8]| source.weight * numbers::float(value).unwrap_or(1.0);
-        if place == 0 || args.is("union") {
-            for Element { name, value } in key.all()? {
-                let score = zero_if_nan(weighed(&value));
-                members
-                    .entry(name)
-                    .and_modify(|all| *all = aggregate(*all, score))
-                    .or_insert(score);
-            }
-            continue;
-        }
-        for (name, score) in std::mem::take(&mut members) {
-            let kept = match key.get(&name)? {
-                Some(value) => (!is_difference).then(|| aggregate(score, weighed(&value))),
-                None => is_difference.then_some(score),
-            };
-            members.extend(kept.map(|score| (name, score)));
+    let whole_count: usize = if args.is("union") {
+        sources.len()
+    } else {
+        sources.len().min(1)
+    };
+    let (whole, probed) = sources.split_at(whole_count);
+    for source in whole {
+        for Element { name, value } in draft.any(source.name)?.all()? {
+            let score = zero_if_nan(source.weigh(&value));
+            members
+                .entry(name)
+                .and_modify(|all| *all = aggregate(*all, score))
+                .or_insert(score);
         }
     }
-    Ok(members)
+    if probed.is_empty() {
+        return Ok(members);
+    }
+    // A miss costs fixed effort, so no lookup may hash or compare a long name.
+    let mut candidates: Vec<(Bytes, Bytes, f64)> = members
+        .into_iter()
+        .map(|(name, score)| (element::id(&name), name, score))
+        .collect();
+    for source in probed {
+        let key = draft.any(source.name)?;
+        for (id, name, score) in std::mem::take(&mut candidates) {
+            let kept: Option<f64> = match key.by_id(&id)? {
+                Some(found) => {
+                    (!is_difference).then(|| aggregate(score, source.weigh(&found.value)))
+                }
+                None => is_difference.then_some(score),
+            };
+            candidates.extend(kept.map(|score| (id, name, score)));
+        }
+    }
+    Ok(candidates
+        .into_iter()
+        .map(|(_, name, score)| (name, score))
+        .collect())
 }
 
 fn sum(a: f64, b: f64) -> f64 {

@@ -32,7 +32,10 @@ pub(super) fn longest(draft: &mut Draft<'_>, args: &mut Arguments<'_>) -> Outcom
         !(wants_length && wants_places),
         "ERR If you want both the length and indexes, please just use IDX.",
     )?;
-    draft.effort.spend(8 * (a.len() + 1) * (b.len() + 1))?;
+    // A cell of the table costs eight units of work, but only two bytes.
+    let cells: usize = (a.len() + 1) * (b.len() + 1);
+    draft.effort.work(6 * cells)?;
+    draft.effort.spend(2 * cells)?;
     let places = places(&a, &b);
     if wants_length {
         return Ok(places.len().into());

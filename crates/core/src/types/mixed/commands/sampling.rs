@@ -67,6 +67,9 @@ fn sample(
         count.min(key.length())
     };
     let is_sparse = kind != Kind::SortedSet && count.saturating_add(8) < key.length() / WINDOW;
+    if may_repeat {
+        draft.effort.check_reads(count)?;
+    }
     draft.effort.pass(count)?;
     let rows = match is_sparse {
         true => by_spreads(draft, name, count, may_repeat)?,

@@ -80,7 +80,7 @@ impl<'a> Scan<'a> {
         let Some(pattern) = self.pattern else {
             return Ok(true);
         };
-        draft.effort.spend(pattern.len() * name.len() / 64)?;
+        draft.effort.work(pattern.len() * name.len() / 64)?;
         Ok(glob::matches(pattern, name))
     }
 

@@ -19,7 +19,7 @@ const LOADED_WORK_MAX: usize = 2 << 20;
 pub(super) struct Source<'a> {
     pub(super) space: &'a dyn Keyspace,
     pub(super) root: SlotName,
-    pub(super) effort: Rc<Effort>,
+    pub(super) effort: Rc<Effort<'a>>,
     /// Whether a pass over the key reserves no lasting memory. Never set in apply.
     pub(super) is_streamed: bool,
     /// Read ahead for the first pass over the key.
@@ -35,7 +35,7 @@ impl<'a> Source<'a> {
         space: &'a dyn Keyspace,
         declared: Lens<'a>,
         root: SlotName,
-        effort: &Rc<Effort>,
+        effort: &Rc<Effort<'a>>,
         now_ms: u64,
         needs_all: bool,
     ) -> Outcome<(Source<'a>, Slot)> {
