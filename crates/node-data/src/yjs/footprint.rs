@@ -6,6 +6,8 @@ use atoll_store::texts::Reader;
 
 use super::clocks::Clocks;
 use super::decode;
+use super::garbage::SNAPSHOT_CUTS_MAX;
+use super::run::kind;
 use super::updates::SMALL_BYTES;
 use crate::DataError;
 use crate::metered::VALUE_COPIES;
@@ -15,22 +17,27 @@ use crate::metered::VALUE_COPIES;
 pub struct Footprint {
     run_bytes: usize,
     range_bytes: usize,
+    /// The most runs that Yjs snapshots in the text can add.
+    snapshot_cuts: usize,
 }
 
 /// Finding the clocks of updates, for a state vector or a comparison.
 pub const CLOCKS: Footprint = Footprint {
     run_bytes: 64,
     range_bytes: 64,
+    snapshot_cuts: 0,
 };
 /// Merging holds each run twice.
 pub const MERGE: Footprint = Footprint {
     run_bytes: 256,
     range_bytes: 64,
+    snapshot_cuts: 0,
 };
 /// Compaction holds each run three times, and a deleted range can add two runs.
 pub(super) const COMPACTION: Footprint = Footprint {
     run_bytes: 384,
     range_bytes: 768,
+    snapshot_cuts: SNAPSHOT_CUTS_MAX,
 };
 
 /// All updates of a text, with the memory to process them.
@@ -51,11 +58,19 @@ pub fn reserve(
         return Ok(());
     }
     let mut bytes = VALUE_COPIES * encoded_bytes;
+    let mut value_bytes: usize = 0;
     for update in updates {
         let mut deleted = Clocks::default();
         // The caller's own decoding stops at the same error.
-        let _ = decode::update(update, &mut deleted, |_| bytes += footprint.run_bytes);
+        let _ = decode::update(update, &mut deleted, |run| {
+            bytes += footprint.run_bytes;
+            if matches!(run.kind, kind::BYTES | kind::VALUES) {
+                value_bytes += run.content.len();
+            }
+        });
         bytes += deleted.0.len() * footprint.range_bytes;
     }
+    // Any value can hold a snapshot, which needs at least one byte for each cut.
+    bytes += value_bytes.min(footprint.snapshot_cuts) * footprint.run_bytes;
     Ok(reader.reserve_memory(bytes)?)
 }
