@@ -43,17 +43,25 @@ pub(super) async fn list(
     is_many: bool,
 ) -> Result<Response> {
     let all = call.take_queries(body, is_many).await?;
-    let queries: Vec<_> = all
-        .iter()
-        .map(|params| Query::of(&call.database, prefix, params))
-        .collect::<Result<_>>()?;
+    let database = call.database.clone();
+    // Each query repeats the parameters of the URL, so only one is kept parsed at a time.
+    for params in &all {
+        Query::of(&database, prefix, params)?;
+        if is_many {
+            tokio::task::yield_now().await;
+        }
+    }
     let counts = server::totals(&call.database).await?.counts;
     out::streamed(out::JSON, |mut out| async move {
-        for (n, query) in queries.iter().enumerate() {
+        for (n, params) in all.iter().enumerate() {
+            if is_many {
+                tokio::task::yield_now().await;
+            }
+            let query = Query::of(&database, prefix, params)?;
             out.begin_result(n, is_many);
             query.answer(&mut out, &counts).await?;
         }
-        out.end_results(queries.len(), is_many);
+        out.end_results(all.len(), is_many);
         Ok(out)
     })
     .await

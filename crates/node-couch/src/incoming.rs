@@ -152,6 +152,22 @@ impl Incoming {
         Ok(document)
     }
 
+    /// Estimates the memory of its history and its list of attachments, which can be many times that of their JSON.
+    pub(super) fn metadata_bytes(&self) -> usize {
+        let history = self
+            .edit
+            .history
+            .iter()
+            .map(|rev| size_of::<Rev>() + rev.hash.len().next_multiple_of(16));
+        let attachments = self.edit.body.attachments.iter().map(|one| {
+            size_of::<(Attachment, Source)>()
+                + one.name.len()
+                + one.content_type.len()
+                + one.digest.len()
+        });
+        history.chain(attachments).sum()
+    }
+
     fn take_attachment(&mut self, name: &str, given: Given<'_>) -> Result<()> {
         let invalid =
             |why: &str| Error::bad_request(format!("Invalid attachment data for {name}: {why}"));

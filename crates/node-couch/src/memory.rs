@@ -13,6 +13,11 @@ pub(super) fn hold(data: &Data, bytes: usize) -> Result<Reservation, DataError> 
     Ok(data.memory().admit_now(Pool::Clients, counted)?)
 }
 
+/// Changes what [`hold`] has reserved to cover `bytes` in total.
+pub(super) fn resize(held: &mut Reservation, bytes: usize) -> Result<(), DataError> {
+    Ok(held.resize_or_reject(bytes.saturating_sub(UNCOUNTED_BYTES))?)
+}
+
 /// Waits for the memory that `work` uses temporarily, and runs it without blocking other requests.
 pub(super) async fn compute<T>(
     data: &Data,

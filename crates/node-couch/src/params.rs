@@ -1,5 +1,7 @@
 //! The parameters of a request, from its address and its body.
 
+use std::sync::Arc;
+
 use axum::extract::Query;
 use http::Uri;
 use serde::de::DeserializeOwned;
@@ -14,9 +16,8 @@ const PARAMS_MAX: usize = 1000;
 
 /// The last of a name counts. Unknown ones are allowed: filters get them.
 #[derive(Clone, Default)]
-pub(super) struct Params(Vec<Param>);
+pub(super) struct Params(Vec<Arc<Param>>);
 
-#[derive(Clone)]
 struct Param {
     name: String,
     text: String,
@@ -56,7 +57,7 @@ impl Params {
                 "the request exceeds the limit of {PARAMS_MAX} parameters"
             )));
         }
-        Ok(Params(all))
+        Ok(Params(all.into_iter().map(Arc::new).collect()))
     }
 
     /// These, and others that go before them.
@@ -77,7 +78,11 @@ impl Params {
     }
 
     fn get(&self, name: &str) -> Option<&Param> {
-        let found = self.0.iter().rfind(|param| param.name == name);
+        let found = self
+            .0
+            .iter()
+            .rfind(|param| param.name == name)
+            .map(Arc::as_ref);
         found.filter(|param| !param.text.is_empty() && !name.is_empty())
     }
 

@@ -66,8 +66,8 @@ impl Range {
         })
     }
 
-    /// The stretches of a view: one, or one for each of `keys`.
-    pub(super) fn in_view(&self, collation: Collation) -> Result<Vec<Span>> {
+    /// Rejects a range of a view whose ends are reversed.
+    pub(super) fn check_order(&self, collation: Collation) -> Result<()> {
         if let (Some(start), Some(end)) = (&self.start.key, &self.end.key) {
             let order = collation.compare(start, end);
             if order.is_ne() && order.is_lt() == self.is_descending {
@@ -77,7 +77,15 @@ impl Range {
                 )));
             }
         }
-        let between = |start: Option<&Json>, end: Option<&Json>| {
+        Ok(())
+    }
+
+    /// The stretches of a view: one, or one for each of `keys`. They are made on demand, because each repeats the document ids.
+    pub(super) fn in_view(
+        &self,
+        collation: Collation,
+    ) -> Box<dyn Iterator<Item = Span> + Send + '_> {
+        let between = move |start: Option<&Json>, end: Option<&Json>| {
             let place = |key: &Json, id: Option<&str>| {
                 let mut place = collation.bytes(key);
                 id.inspect(|id| Collation::Raw.write_text(id, &mut place));
@@ -89,13 +97,13 @@ impl Range {
                 |place| prefix_end(&place).unwrap_or_default(),
             )
         };
-        Ok(match &self.keys {
-            Some(keys) => keys
-                .iter()
-                .map(|key| between(Some(key), Some(key)))
-                .collect(),
-            None => vec![between(self.start.key.as_ref(), self.end.key.as_ref())],
-        })
+        match &self.keys {
+            Some(keys) => Box::new(keys.iter().map(move |key| between(Some(key), Some(key)))),
+            None => Box::new(std::iter::once(between(
+                self.start.key.as_ref(),
+                self.end.key.as_ref(),
+            ))),
+        }
     }
 
     /// The stretch of a list of names, where each is at its `place`.
@@ -166,7 +174,9 @@ mod tests {
     /// Of the rows 1a, 2a, 2b, 2bb and 3a, in that order.
     fn rows(query: &str) -> Result<String> {
         let params = Params::of(&format!("/?{query}").parse().unwrap())?;
-        let spans = Range::of(&params)?.in_view(Collation::Unicode)?;
+        let range = Range::of(&params)?;
+        range.check_order(Collation::Unicode)?;
+        let spans = Vec::from_iter(range.in_view(Collation::Unicode));
         let is_in = |row: &&str| {
             let mut place = Collation::Unicode.bytes(&row[..1].parse().unwrap());
             Collation::Raw.write_text(&row[1..], &mut place);

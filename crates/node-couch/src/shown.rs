@@ -1,6 +1,8 @@
 //! A revision as a client gets it.
 
 use std::cell::OnceCell;
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
 
@@ -31,7 +33,7 @@ pub(super) struct Extras {
     local_seq: bool,
     pub(super) attachments: bool,
     /// Revisions whose attachments the client has.
-    atts_since: Vec<Rev>,
+    atts_since: Arc<BTreeSet<Rev>>,
 }
 
 pub(super) struct Shown {
@@ -67,7 +69,8 @@ impl Extras {
                 .iter()
                 .flatten()
                 .map(|text| incoming::rev(text))
-                .collect::<Result<_>>()?,
+                .collect::<Result<BTreeSet<_>>>()
+                .map(Arc::new)?,
         })
     }
 
@@ -97,7 +100,7 @@ impl Extras {
 
     /// For a client that has the attachments of these revisions.
     pub(super) fn since(&self, revs: &[String]) -> Extras {
-        let atts_since = revs.iter().filter_map(|rev| Rev::parse(rev)).collect();
+        let atts_since = Arc::new(revs.iter().filter_map(|rev| Rev::parse(rev)).collect());
         Extras {
             attachments: true,
             atts_since,
@@ -177,7 +180,7 @@ impl<'a> Opened<'a> {
         shown.data_after = extras.attachments.then(|| {
             history
                 .iter()
-                .find(|rev| extras.atts_since.contains(rev))
+                .find(|rev| extras.atts_since.contains(*rev))
                 .map_or(0, |rev| rev.generation)
         });
         if extras.revs {

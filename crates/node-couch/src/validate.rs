@@ -131,6 +131,7 @@ async fn judge(
     outcomes: &mut [Outcome],
 ) -> Result<()> {
     let mut open = open.iter().copied().peekable();
+    let (mut held, mut reason_bytes) = (super::memory::hold(&database.data, 0)?, 0);
     while open.peek().is_some() {
         let (mut numbers, mut calls, mut bytes) = (Vec::new(), Vec::new(), 0);
         while calls.len() < PAGE
@@ -159,6 +160,11 @@ async fn judge(
                 .zip(design::run(database, source, calls.clone()).await?)
             {
                 let refusal = refusal(source, verdict, documents[n].edit.is_replicated);
+                if let Some(error) = refusal.as_ref().filter(|_| outcomes[n].is_none()) {
+                    // The function chooses the reason, and the response has a copy of it.
+                    reason_bytes += 2 * error.reason.len();
+                    super::memory::resize(&mut held, reason_bytes)?;
+                }
                 outcomes[n] = outcomes[n].take().or(refusal.map(Err));
             }
         }

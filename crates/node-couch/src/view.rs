@@ -26,7 +26,6 @@ const PAGE: usize = 1000;
 
 struct Query {
     range: Range,
-    spans: Vec<Span>,
     /// If it is reduced.
     group_level: Option<usize>,
     extras: Option<Extras>,
@@ -53,14 +52,22 @@ pub(super) async fn query(
     let all = call.take_queries(body, is_many).await?;
     let design = Design::read(&call.database, &format!("{}{design}", keys::DESIGN)).await?;
     let definition = Definition::of(&design, &name)?;
-    let queries: Vec<_> = all
-        .iter()
-        .map(|params| Query::of(params, &definition))
-        .collect::<Result<_>>()?;
+    let mut may_be_stale = true;
+    // Each query repeats the parameters of the URL, so only one is kept parsed at a time.
+    for params in &all {
+        may_be_stale &= Query::of(params, &definition)?.may_be_stale;
+        if is_many {
+            tokio::task::yield_now().await;
+        }
+    }
     let index = call.indexes.get(&call.database, &definition).await?;
-    Box::pin(index.update(queries.iter().all(|query| query.may_be_stale))).await?;
+    Box::pin(index.update(may_be_stale)).await?;
     out::streamed(out::JSON, |mut out| async move {
-        for (n, query) in queries.iter().enumerate() {
+        for (n, params) in all.iter().enumerate() {
+            if is_many {
+                tokio::task::yield_now().await;
+            }
+            let query = Query::of(params, &index.definition)?;
             out.begin_result(n, is_many);
             if query.tells_seq {
                 out.text(format!(r#""update_seq":"{}","#, index.update_seq().await));
@@ -70,7 +77,7 @@ pub(super) async fn query(
                 None => query.rows(&mut out, &index).await?,
             }
         }
-        out.end_results(queries.len(), is_many);
+        out.end_results(all.len(), is_many);
         Ok(out)
     })
     .await
@@ -109,8 +116,8 @@ impl Query {
         if !senseless.is_empty() {
             return Err(Error::bad_query(senseless));
         }
+        range.check_order(definition.collation)?;
         Ok(Query {
-            spans: range.in_view(definition.collation)?,
             range,
             group_level: is_reduced.then_some(level),
             extras,
@@ -122,8 +129,11 @@ impl Query {
     async fn reduced(&self, out: &mut Out, index: &Index, level: usize) -> Result<()> {
         let (mut skip, limit) = (0..self.range.skip, self.range.limit);
         out.text("\"rows\":[\n");
-        for span in &self.spans {
-            let mut reduction = Reduction::new(index, level, span.clone())?;
+        for span in self.range.in_view(index.definition.collation) {
+            let mut reduction = Reduction::new(index, level, span)?;
+            if out.rows >= limit {
+                break;
+            }
             while out.rows < limit
                 && let Some(groups) = reduction.next().await?
             {
@@ -145,7 +155,8 @@ impl Query {
         let Range {
             mut skip, limit, ..
         } = self.range;
-        let before = range::before(self.spans.first().unwrap_or(&Span::default()));
+        let collation = index.definition.collation;
+        let before = range::before(&self.range.in_view(collation).next().unwrap_or_default());
         let counted =
             index.read(move |rows| Ok([rows.count(&Span::default())?, rows.count(&before)?]));
         let [total, before] = counted.await?;
@@ -153,7 +164,10 @@ impl Query {
         out.text(format!(
             "\"total_rows\":{total},\"offset\":{offset},\"rows\":[\n"
         ));
-        for mut span in self.spans.iter().cloned() {
+        for mut span in self.range.in_view(collation) {
+            if out.rows >= limit {
+                break;
+            }
             let mut is_over = false;
             while !is_over && out.rows < limit {
                 let wanted = skip.saturating_add(limit - out.rows).min(PAGE);
@@ -216,7 +230,9 @@ async fn linked(index: &Index, row: &Row, extras: Extras) -> Result<Option<Shown
 pub(super) async fn info(call: Call, name: String) -> Result<Response> {
     let design = Design::read(&call.database, &format!("{}{name}", keys::DESIGN)).await?;
     let views = design.json["views"].as_object().into_iter().flatten();
-    let definitions = views.filter_map(|(view, _)| Definition::of(&design, view).ok());
+    let modules = Definition::modules(&design);
+    let definitions =
+        views.filter_map(|(view, _)| Definition::with_modules(&design, view, &modules).ok());
     let known: Vec<Option<Arc<Index>>> = definitions
         .map(|one| call.indexes.known(&call.database, &one))
         .collect();

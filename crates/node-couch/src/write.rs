@@ -16,7 +16,7 @@ use super::call::{Call, REQUEST_BYTES_MAX};
 use super::error::{Error, outcome};
 use super::incoming::{self, Incoming, Source};
 use super::validate::validate;
-use super::{Result, attachments, json, multipart, out};
+use super::{Result, attachments, json, memory, multipart, out};
 use atoll_node_data::Batch;
 use atoll_node_data::{DataError, Database};
 
@@ -148,6 +148,7 @@ pub(super) async fn delete(call: Call, id: String) -> Result<Response> {
 
 pub(super) async fn bulk(call: Call, body: Body) -> Result<Response> {
     let mut is_replicated = !call.params.flag("new_edits", true)?;
+    let mut held = memory::hold(&call.database.data, 0)?;
     let parse = move |text: &str| {
         let mut documents = "";
         json::members(text, "Request body", |name, value| {
@@ -166,16 +167,22 @@ pub(super) async fn bulk(call: Call, body: Body) -> Result<Response> {
             Ok(())
         })?;
         let (mut parsed, mut refused) = (Vec::new(), Vec::new());
+        // The reservation of the body covers this much.
+        let (covered_bytes, mut bytes) = (2 * text.len(), 0_usize);
         for text in json::elements(documents, "`docs` parameter")? {
             match Incoming::parse(text, None, None, is_replicated) {
-                Ok(document) => parsed.push(document),
+                Ok(document) => {
+                    bytes += document.metadata_bytes();
+                    memory::resize(&mut held, bytes.saturating_sub(covered_bytes))?;
+                    parsed.push(document);
+                }
                 Err(error) if is_replicated => refused.push(Row::of_unread(text, error)?),
                 Err(error) => return Err(error),
             }
         }
-        Ok((parsed, refused))
+        Ok((parsed, refused, held))
     };
-    let (_share, (documents, refused)) = call.parse(body, REQUEST_BYTES_MAX, parse).await?;
+    let (_share, (documents, refused, _held)) = call.parse(body, REQUEST_BYTES_MAX, parse).await?;
     let named = Vec::from_iter(documents.iter().map(|Incoming { id, edit, .. }| {
         (
             id.clone(),
@@ -243,14 +250,19 @@ pub(super) async fn store(
     mut documents: Vec<Incoming>,
 ) -> Result<Vec<Result<Rev>>> {
     let (mut outcomes, mut earlier) = (vec![None; documents.len()], HashMap::new());
+    let (mut held, mut bytes) = (memory::hold(&database.data, 0)?, 0);
     for (document, outcome) in documents.iter_mut().zip(&mut outcomes) {
         if !document.sources.is_empty() {
+            let before = document.metadata_bytes();
             *outcome = Box::pin(find_attachments(
                 database,
                 document,
                 earlier.entry(document.id.clone()).or_default(),
             ))
             .await?;
+            // A stub gets the stored content type and digest, and `earlier` keeps a copy.
+            bytes += 2 * document.metadata_bytes().saturating_sub(before);
+            memory::resize(&mut held, bytes)?;
         }
     }
     validate(database, &documents, &mut outcomes).await?;

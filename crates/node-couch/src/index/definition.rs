@@ -1,5 +1,7 @@
 //! What a view or a Mango index is, and the rows that it gives a document.
 
+use std::sync::Arc;
+
 use serde_json::value::RawValue;
 use serde_json::{Map, Value as Json};
 
@@ -36,7 +38,7 @@ pub(crate) enum Mapper {
     /// With the part of the design document that it may `require`.
     Function {
         text: String,
-        modules: String,
+        modules: Arc<str>,
     },
     Fields(Fields),
 }
@@ -58,11 +60,25 @@ pub(crate) struct Mapped {
 
 impl Definition {
     pub(crate) fn of(design: &Design, name: &str) -> Result<Definition> {
+        Definition::with_modules(design, name, &Definition::modules(design))
+    }
+
+    /// What the views of a design document may `require`.
+    pub(crate) fn modules(design: &Design) -> Arc<str> {
+        format!(r#"{{"views":{{"lib":{}}}}}"#, design.json["views"]["lib"]).into()
+    }
+
+    /// For many views of one design document, which share its [`Definition::modules`].
+    pub(crate) fn with_modules(
+        design: &Design,
+        name: &str,
+        modules: &Arc<str>,
+    ) -> Result<Definition> {
         let (view, options) = (&design.json["views"][name], &design.json["options"]);
         let mapper = match &view["map"] {
             Json::String(text) if design.check_language().map(|()| true)? => Mapper::Function {
                 text: text.clone(),
-                modules: format!(r#"{{"views":{{"lib":{}}}}}"#, design.json["views"]["lib"]),
+                modules: Arc::clone(modules),
             },
             map => {
                 let directions = map["fields"].as_object().filter(|_| design.is_mango());

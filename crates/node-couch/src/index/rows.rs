@@ -67,7 +67,11 @@ struct Block {
 
 impl Row {
     pub(crate) fn place(collation: Collation, key: &Json, id: &str, number: u32) -> Vec<u8> {
-        let mut place = collation.bytes(key);
+        Row::place_after(collation.bytes(key), id, number)
+    }
+
+    /// Completes a `place` that has only the bytes of its key.
+    pub(crate) fn place_after(mut place: Vec<u8>, id: &str, number: u32) -> Vec<u8> {
         Collation::Raw.write_text(id, &mut place);
         place.extend(number.to_be_bytes());
         place

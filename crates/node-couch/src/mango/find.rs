@@ -201,12 +201,22 @@ impl Search {
         paths.extend(self.query.sort.paths.iter().chain(&self.query.fields));
         let projection = Projection::of(data, texts, paths).await?;
         let (mut names, mut examined) = (names.into_iter(), 0);
+        // A sort can name one value many times, so its keys can be much larger than the page.
+        let (mut held, mut place_bytes, mut reserved) = (crate::memory::hold(data, 0)?, 0, Ok(()));
         projection.map(data, |text, json| {
-            if let Some((place, id)) = names.next().filter(|_| found.len() < wanted) {
+            if let Some((place, id)) = names
+                .next()
+                .filter(|_| found.len() < wanted && reserved.is_ok())
+            {
                 examined += 1;
-                found.extend(self.take(Candidate { place, id, text }, json));
+                if let Some(one) = self.take(Candidate { place, id, text }, json) {
+                    place_bytes += one.place.len();
+                    reserved = crate::memory::resize(&mut held, place_bytes);
+                    found.push(one);
+                }
             }
         });
+        reserved?;
         self.examined += examined;
         Ok(found)
     }
@@ -277,14 +287,16 @@ impl Search {
     ) -> Option<Found> {
         let query = &self.query;
         let json = json.filter(|json| query.selector.matches(json))?;
-        let key: Json = query
+        let key: Vec<&Json> = query
             .sort
             .paths
             .iter()
-            .map(|path| path.value(&json).cloned())
+            .map(|path| path.value(&json))
             .collect::<Option<_>>()?;
         if !self.is_sorted {
-            place = Row::place(Collation::Unicode, &key, &id, 0);
+            // A key that is cut short exceeds the sort limit, so it is never returned.
+            let key = Collation::Unicode.array_bytes(&key, HELD_BYTES_MAX);
+            place = Row::place_after(key, &id, 0);
         }
         let json = if query.fields.is_empty() {
             text

@@ -5,6 +5,7 @@ use axum::response::Response;
 use serde_json::{Value as Json, json};
 use twox_hash::XxHash3_128;
 
+use atoll_node_data::memory::Reservation;
 use atoll_node_data::{Batch, Database};
 
 use super::query::{Sort, check_keys, design_id, missing_key};
@@ -14,7 +15,7 @@ use crate::design::Design;
 use crate::error::Error;
 use crate::incoming::Incoming;
 use crate::index::{Definition, Fields, Mapper};
-use crate::{Result, out, route, server, write};
+use crate::{Result, memory, out, route, server, write};
 
 /// Of writing a design document that others write, too.
 const ATTEMPTS: usize = 10;
@@ -51,7 +52,8 @@ impl Listed {
 }
 
 /// Those of declared fields, then by design document and name.
-pub(super) async fn all(call: &Call) -> Result<Vec<Listed>> {
+pub(super) async fn all(call: &Call) -> Result<(Vec<Listed>, Reservation)> {
+    let (mut held, mut bytes) = (memory::hold(&call.database.data, 0)?, 0);
     let catalog = call.http.data().catalog();
     let declared = catalog
         .collections
@@ -81,13 +83,15 @@ pub(super) async fn all(call: &Call) -> Result<Vec<Listed>> {
                 .flat_map(|views| views.keys()),
         );
         names.sort();
-        all.extend(
-            names
-                .into_iter()
-                .filter_map(|name| Listed::of(Definition::of(design, name).ok()?, None)),
-        );
+        // Each index repeats the id of its design document: here, and twice in a listing.
+        bytes += names.len() * 3 * design.id.len();
+        memory::resize(&mut held, bytes)?;
+        let modules = Definition::modules(design);
+        all.extend(names.into_iter().filter_map(|name| {
+            Listed::of(Definition::with_modules(design, name, &modules).ok()?, None)
+        }));
     }
-    Ok(all)
+    Ok((all, held))
 }
 
 /// `None` is the list of all documents.
@@ -111,7 +115,7 @@ pub(crate) async fn list_indexes(call: Call) -> Result<Response> {
         call.params.number("skip")?.unwrap_or(0),
         call.params.number("limit")?.unwrap_or(usize::MAX),
     );
-    let all = all(&call).await?;
+    let (all, _memory) = all(&call).await?;
     let page = [None]
         .into_iter()
         .chain(all.iter().map(Some))

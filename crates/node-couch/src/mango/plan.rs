@@ -48,7 +48,7 @@ impl Plan {
                 .chain([&index.definition.name]);
             !use_index.is_empty() && use_index.iter().zip(own).all(|(a, b)| a == b)
         };
-        let mut usable = indexes::all(call).await?;
+        let (mut usable, _memory) = indexes::all(call).await?;
         usable.retain(|index| {
             (index.filter().is_none() || is_named(index)) && is_usable(index, query)
         });

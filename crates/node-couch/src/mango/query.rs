@@ -1,5 +1,7 @@
 //! The body of `_find` and `_explain`.
 
+use std::collections::BTreeSet;
+
 use axum::body::Body;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -99,11 +101,15 @@ impl Query {
     /// The `fields` of a document.
     pub(super) fn chosen(&self, document: &Json) -> Json {
         let mut chosen = json!({});
+        let mut seen = BTreeSet::new();
         for (path, value) in self
             .fields
             .iter()
             .filter_map(|path| Some((path, path.value(document)?)))
         {
+            if !seen.insert(&path.0) {
+                continue;
+            }
             let place = path.0.iter().try_fold(&mut chosen, |object, name| {
                 Some(object.as_object_mut()?.entry(name).or_insert(json!({})))
             });

@@ -1,0 +1,77 @@
+// A small request that repeats something large is either served without the copies, or reserves their memory.
+import assert from "node:assert/strict";
+import { after, test } from "node:test";
+
+import { ask, call, processes } from "../../support/store.mjs";
+
+process.env.ATOLL_MEMORY_LIMIT = "256Mi";
+const store = await processes({ nodes: ["eu"], collections: [{ name: "notes", type: "Revisions" }] });
+after(() => store.stop());
+const map = "function (doc) { emit(doc.n); }";
+const many = (length, make) => Array.from({ length }, (_, n) => make(n));
+const named = (count, value) => Object.fromEntries(many(count, (n) => [`n${n}`, value]));
+
+async function database(name, ...docs) {
+  const url = `${store.servers.eu}/couch/notes/${name}`;
+  await call("PUT", url);
+  for (const doc of docs) await call("POST", url, doc);
+  return url;
+}
+
+async function lacksMemory(url, body) {
+  const { status, json } = await ask("POST", url, body);
+  assert.ok([413, 503].includes(status), `status ${status}`);
+  assert.match(json.reason, /memory/);
+}
+
+test("queries share the URL's parameters, and all are checked before the first runs", async () => {
+  const url = await database("queries", { _id: "_design/app", views: { n: { map } } }, { _id: "a", n: "a" });
+  for (const list of ["_all_docs", "_design/app/_view/n"]) {
+    const [at, queries] = [`${url}/${list}/queries?limit=1&keys=["a"${",0".repeat(500)}]`, many(999, () => ({}))];
+    const { results } = await call("POST", at, { queries });
+    assert.deepEqual(results.map(({ rows }) => rows[0].id), many(999, () => "a"));
+    assert.equal((await ask("POST", at, { queries: [...queries, { limit: -1 }] })).status, 400);
+  }
+});
+
+test("the keys of a view query share a long document id", async () => {
+  const url = await database("keys", { _id: "_design/app", views: { n: { map } } }, { _id: "b", n: 0 });
+  const { rows } = await call("POST", `${url}/_design/app/_view/n`, { keys: many(1000, () => 0), startkey_docid: "a".repeat(1e6), limit: 2 });
+  assert.deepEqual(rows.map(({ id }) => id), ["b", "b"]);
+});
+
+test("_find can repeat a large field", async () => {
+  const a = "x".repeat(1e6);
+  const url = `${await database("fields", { a })}/_find`;
+  assert.deepEqual((await call("POST", url, { selector: {}, fields: many(10_000, () => "a") })).docs, [{ a }]);
+  assert.match((await ask("POST", url, { selector: {}, sort: many(500, () => "a") })).json.reason, /sort limit/);
+});
+
+test("the views of a design document share its library", async () => {
+  const url = await database("library");
+  await call("PUT", `${url}/_design/app?new_edits=false`, { _rev: "1-a", views: { lib: { a: "x".repeat(1e6) }, ...named(5000, { map }) } });
+  assert.equal((await call("GET", `${url}/_design/app/_info`)).name, "app");
+});
+
+test("the documents of _bulk_get share a long atts_since", async () => {
+  const url = await database("since", { _id: "a", _attachments: { f: { data: "eA==" } } });
+  const atts_since = [...many(10_000, (n) => `1-${n}`), (await call("GET", `${url}/a`))._rev];
+  const { results } = await call("POST", `${url}/_bulk_get`, { atts_since, docs: [{ id: "a" }, { id: "a", atts_since: [] }] });
+  assert.deepEqual(results.map(({ docs }) => docs[0].ok._attachments.f.data), [undefined, "eA=="]);
+});
+
+test("Mango indexes reserve the copies of their design document's id", async () => {
+  const url = await database("indexes", { _id: `_design/${"x".repeat(7000)}`, language: "query", views: named(8000, { map: { fields: {} } }) });
+  await lacksMemory(`${url}/_find`, { selector: {} });
+});
+
+test("_bulk_docs reserves resolved stubs, validators' reasons and parsed histories", async () => {
+  const stubs = await database("stubs", { _id: "a", _attachments: named(1000, { data: "", content_type: "x".repeat(1024) }) });
+  const reasons = await database("reasons", { _id: "_design/rule", validate_doc_update: "function () { throw {forbidden: 'x'.repeat(1e5)}; }" });
+  const histories = await database("histories");
+  const { _rev } = await call("GET", `${stubs}/a`);
+  await lacksMemory(`${stubs}/_bulk_docs`, { docs: many(100, () => ({ _id: "a", _rev, _attachments: named(1000, { stub: true }) })) });
+  await lacksMemory(`${reasons}/_bulk_docs`, { docs: many(1000, () => ({})) });
+  const _revisions = { start: 20_000, ids: many(20_000, () => "a") };
+  await lacksMemory(`${histories}/_bulk_docs`, { new_edits: false, docs: many(120, (n) => ({ _id: `d${n}`, _revisions })) });
+});
