@@ -11,7 +11,8 @@ pub fn parse(text: &[u8]) -> Option<Json> {
         .ok()
 }
 
-fn repaired(mut rest: &[u8]) -> Vec<u8> {
+/// Replaces what only JavaScript reads, as [`parse`] describes.
+pub(crate) fn repaired(mut rest: &[u8]) -> Vec<u8> {
     let (mut out, mut is_quoted) = (Vec::with_capacity(rest.len()), false);
     while let Some(&first) = rest.first() {
         let (length, instead): (usize, Option<&[u8]>) = match first {

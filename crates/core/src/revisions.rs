@@ -1,10 +1,12 @@
 //! Databases of documents with CouchDB's revision trees, made of [pieces](crate::piece). See docs/develop/revisions.md.
 
 mod ancestry;
+mod arena;
 mod body;
 mod change;
 mod database;
 mod edit;
+mod indexed;
 pub mod keys;
 mod rev;
 mod sequence;

@@ -5,6 +5,7 @@ use prost::Message;
 use serde_json::Value as Json;
 use twox_hash::XxHash3_128;
 
+use super::indexed;
 use super::rev::Rev;
 use crate::field::Field;
 use crate::lenient;
@@ -90,13 +91,15 @@ impl Body {
     /// Its rows in an index: the number of each field that it has, and the value. Arrays and objects sort last, unordered.
     #[must_use]
     pub fn field_rows(&self, fields: &[Field], level: Level) -> Vec<Bytes> {
-        let json = match level >= Level::EXACT_REVISIONS {
-            true => lenient::parse(&self.json),
-            false => serde_json::from_slice(&self.json).ok(),
-        };
-        let json = json.unwrap_or_default();
-        let row = |(number, field): (u8, &Field)| {
-            let value = Scalar::new(json.pointer(&field.path.pointer())?.clone());
+        let read = |text: &[u8]| indexed::values(text, fields.iter().map(|field| &field.path));
+        let mut values = read(&self.json);
+        if values.is_none() && level >= Level::EXACT_REVISIONS {
+            values = read(&lenient::repaired(&self.json));
+        }
+        // An invalid document is indexed as null.
+        let values = values.or_else(|| read(b"null")).unwrap_or_default();
+        let row = |(number, value): (u8, Option<Json>)| {
+            let value = Scalar::new(value?);
             Some(
                 [
                     &[number][..],
@@ -106,7 +109,7 @@ impl Body {
                 .into(),
             )
         };
-        (0..).zip(fields).filter_map(row).collect()
+        (0..).zip(values).filter_map(row).collect()
     }
 
     /// The same edit gets the same name in every region.

@@ -14,6 +14,7 @@ use super::rev::Rev;
 use super::sequence::Position;
 use super::tree::{Head, Stored, Tree};
 use crate::entry::SlotWrite;
+use crate::level::Level;
 use crate::piece;
 use crate::rejection::Rejection;
 use crate::state::{ReadState, SlotName};
@@ -23,6 +24,8 @@ use crate::writer::{Failure, Writes};
 const REPLACED_MAX: usize = 16;
 /// Every write carries the head. About 20,000 leaves fit.
 const HEAD_BYTES_MAX: usize = 2 << 20;
+/// The ancestors that one request may add to an oversized head, so that a client can still push about 120 offline edits.
+const OVERSIZED_GROWTH_BYTES_MAX: usize = 2 << 10;
 
 impl<S: ReadState> Writer<'_, S> {
     pub(super) fn edit(
@@ -46,6 +49,7 @@ impl<S: ReadState> Writer<'_, S> {
         );
         let (mut ancestry, mut bodies, leaves) =
             (head.ancestry(), BTreeMap::new(), head.leaves().count());
+        let mut history_bytes_max = head.history_bytes() + OVERSIZED_GROWTH_BYTES_MAX;
         for mut edit in edits {
             let history = history(&head, &ancestry, &mut edit);
             answers.push(match history.first() {
@@ -66,6 +70,7 @@ impl<S: ReadState> Writer<'_, S> {
                 }
                 Some(rev) => {
                     ancestry.add(&history);
+                    history_bytes_max += 1 + rev.hash.len();
                     for attachment in edit
                         .body
                         .attachments
@@ -99,6 +104,7 @@ impl<S: ReadState> Writer<'_, S> {
         }
         (head.operation, head.long_id) = (written.operation, long_id);
         head.settle(&ancestry, written);
+        drop(ancestry);
         let given_up = self
             .give_up(&mut head)
             .into_iter()
@@ -108,13 +114,7 @@ impl<S: ReadState> Writer<'_, S> {
                 .filter(|path| bodies.remove(path).is_none())
                 .map(|path| SlotWrite::Drop { path }),
         );
-        if head.leaves().count() > leaves && head.encoded_len() > HEAD_BYTES_MAX {
-            return Err(Rejection::TooLarge(format!(
-                "{} has too many branches; continue with another document id",
-                self.root.key
-            ))
-            .into());
-        }
+        self.check_growth(&head, leaves, history_bytes_max)?;
         for (path, body) in bodies {
             // Some region may not have swept the same revision of a deleted database yet.
             if !self.database.emptied.is_empty() {
@@ -124,6 +124,29 @@ impl<S: ReadState> Writer<'_, S> {
         }
         writes.extend(piece::put_head(paths, self.entry.dot.replica, &head));
         Ok(writes)
+    }
+
+    /// Limits the growth of an oversized head. Updates and deletes pass, because merging heads can exceed the limit.
+    fn check_growth(
+        &self,
+        head: &Head,
+        leaves_max: usize,
+        history_bytes_max: usize,
+    ) -> Result<(), Rejection> {
+        let excess = if head.leaves().count() > leaves_max {
+            "branches"
+        } else if self.level >= Level::EXACT_LIMITS && head.history_bytes() > history_bytes_max {
+            "revisions"
+        } else {
+            return Ok(());
+        };
+        if head.encoded_len() <= HEAD_BYTES_MAX {
+            return Ok(());
+        }
+        Err(Rejection::TooLarge(format!(
+            "{} has too many {excess}; continue with another document id",
+            self.root.key
+        )))
     }
 
     /// Takes out the replaced revisions that are compacted, or too old.

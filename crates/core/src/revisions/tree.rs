@@ -126,6 +126,11 @@ impl Head {
             .filter(|stored| !stored.is_compacted(database))
     }
 
+    /// The size of the packed histories.
+    pub(super) fn history_bytes(&self) -> usize {
+        self.branches.iter().map(Branch::hash_bytes).sum()
+    }
+
     /// Unpacks the histories.
     #[must_use]
     pub fn ancestry(&self) -> Ancestry {
@@ -202,11 +207,10 @@ impl Tree {
             }
         }
         // Children that were deleted with their database replace nothing.
-        let ancestry = Ancestry::of(
-            &head
-                .ancestry()
-                .branches(head.stored.iter().map(|stored| &stored.rev)),
-        );
+        head.branches = head
+            .ancestry()
+            .branches(head.stored.iter().map(|stored| &stored.rev));
+        let ancestry = head.ancestry();
         head.settle(&ancestry, last);
         Ok(())
     }

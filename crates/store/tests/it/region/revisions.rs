@@ -5,11 +5,11 @@ use bytes::Bytes;
 use atoll_core::field::Field;
 use atoll_core::revisions::keys::{self, Name};
 use atoll_core::revisions::{Attachment, Body, Change, Edit, Edits, Order, Rev, Sequence, Upload};
-use atoll_core::{DataType, Key, Path, Policy, UpdateDelete};
+use atoll_core::{DataType, Key, Level, Path, Policy, UpdateDelete};
 use atoll_store::revisions::Reader;
-use atoll_store::{Command, Upkeep};
+use atoll_store::{Command, Outcome, Upkeep};
 
-use super::commands::{at, configure, name, spec};
+use super::commands::{at, configure, name, request, spec};
 use super::engines::Kind;
 use super::recovery::{bytes, come_back};
 use super::regions::Regions;
@@ -109,6 +109,60 @@ fn a_region_that_comes_back_has_the_same_changes_and_brings_its_own() {
     });
     assert_eq!((first.0, first.1, &first), (2, 3, &second));
     regions.check_follower(1, Kind::Rocks);
+}
+
+/// Pushes `generation` and all its ancestors, which take 201 bytes each.
+fn push(branch: usize, generation: u64) -> Edit {
+    let rev = |generation| Rev {
+        generation,
+        hash: format!("{branch:0200}"),
+    };
+    Edit {
+        is_replicated: true,
+        history: (1..=generation).rev().map(rev).collect(),
+        is_deleted: false,
+        body: Body {
+            json: Bytes::from_static(b"{}"),
+            attachments: Vec::new(),
+        },
+    }
+}
+
+#[test]
+fn from_level_ten_an_oversized_tree_accepts_updates_but_no_long_histories() {
+    let accepts = |regions: &mut Regions, id: &str, edits: Vec<Edit>| {
+        let change = Change::Edits(Edits {
+            long_id: None,
+            edits,
+        });
+        let intent = change.intent(name("n"), ann().document(id));
+        let command = Command::Write {
+            now: at(10),
+            requests: vec![request(&[intent])],
+        };
+        let outcome = regions.apply(0, command).outcomes.remove(0);
+        matches!(outcome, Outcome::Written(written) if written[0].is_ok())
+    };
+    let all = |generation| Vec::from_iter((0..24).map(|branch| push(branch, generation)));
+    let mut regions = with_database();
+    for (level, id) in [(Level::NINTH, "old"), (Level::EXACT_LIMITS, "new")] {
+        regions.apply(0, Command::Level { now: at(10), level });
+        regions.settle();
+        assert!(accepts(&mut regions, id, all(1)));
+        assert!(accepts(&mut regions, id, all(100)));
+        assert_eq!(accepts(&mut regions, id, all(500)), level == Level::NINTH);
+    }
+    assert!(!accepts(&mut regions, "old", vec![push(0, 600)]));
+    assert!(accepts(&mut regions, "old", all(501)));
+    assert!(accepts(&mut regions, "old", vec![push(0, 505)]));
+    for (branch, is_deleted) in [(1, false), (2, true)] {
+        let edit = Edit {
+            is_replicated: false,
+            is_deleted,
+            ..push(branch, 501)
+        };
+        assert!(accepts(&mut regions, "old", vec![edit]));
+    }
 }
 
 #[test]
