@@ -7,7 +7,7 @@ Every size is divided by `shrink`.
 import itertools
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import quote
@@ -113,6 +113,24 @@ def grown(shrink: int) -> Workloads:
     updates = (b"\x01\x01" + varint(n) + b"\x00\x04\x01\x01t" + varint(len(text)) + text + b"\x00" for n in range(1, 71))
     typing = (web("POST", "/v1/collections/text/keys/grown/ops", update, BYTES) for update in updates)
     yield "deleteKey of a compacted text", after(typing, web("DELETE", "/v1/collections/text/keys/grown", also=[404]))
+    yield from repeated(many)
+
+
+def repeated(many: int) -> Workloads:
+    """Batches whose operations all concern the same stored or deleted data."""
+    def batch(collection: str, changes: Iterable[dict[str, object]]) -> Request:
+        return web("POST", "/v1/batch", {"operations": [{"collection": collection, "key": "repeated", **one} for one in changes]})
+
+    parts = [range(n * many, (n + 1) * many) for n in range(5)]
+    scalars = (batch("document", [{"patch": dict.fromkeys(part, 1)}]) for part in parts)
+    objects = batch("document", ({"patch": {n: {} for n in part}} for part in parts))
+    yield "batch that replaces 50,000 fields with objects", after(scalars, objects)
+    recreation: list[dict[str, object]] = [{"delete": True}, {"patch": {"a": 1}}]
+    yield "batch that recreates one Document", first_few(batch("document", recreation * (many // 2)), SMALL_READ)
+    additions = (batch("map", [{"ops": {"add": {"f": list(part)}}}]) for part in parts)
+    yield "batch that adds to one set field", after(additions, batch("map", ({"ops": {"add": {"f": [n]}}} for n in parts[0])))
+    removals = (batch("map", [{"ops": {"remove": {"f": list(part)}}}]) for part in parts)
+    yield "batch that deletes one emptied key", after(removals, batch("map", ({"delete": True} for _ in parts[0])))
 
 
 @dataclass
@@ -263,6 +281,27 @@ def databases(shrink: int) -> Workloads:
     yield "couch:_design reduce", web("GET", f"{base}/_design/large/_view/v")
     yield "couch:_design beyond the node's memory", web("PUT", f"{base}/_design/dense", large, also=[409, 413])
     yield "couch:_db_updates", web("GET", "/couch/revisions/_db_updates")
+    creation = iter([web("PUT", "/couch/mango/db", also=[412])])
+    yield "couch:{id} PUT with an index", Prepared(creation, web("PUT", "/couch/mango/db/large", large, also=[409]))
+    branches = [{"_id": "tree", "_revisions": {"start": 1000 * (n + 1), "ids": ["a"] * 1000}} for n in range(900 // shrink)]
+    yield "couch:_bulk_docs with a large tree", first_few(web("POST", "/couch/mango/db/_bulk_docs", {"new_edits": False, "docs": branches}), SMALL_READ)
+    histories = [{"_id": name, "_revisions": {"start": 1000, "ids": ["a"] * 1000}} for name in ids[:16_000 // shrink]]
+    yield "couch:_bulk_docs with long histories", web("POST", "/couch/mango/db/_bulk_docs", {"new_edits": False, "docs": histories}, also=[413])
+    base, aliases = "/couch/revisions/repeats", ["a." + "0" * n for n in range(1, 1 + 1000 // shrink)]
+    docs = [{"_id": "a", "a": ["x" * (MIB // shrink)]}, {"_id": "_design/d", "views": {"v": {"map": "function (d) { emit(0) }"}}}]
+    setup = iter([web("PUT", base, also=[412]), web("POST", f"{base}/_bulk_docs", {"docs": docs})])
+    for name, path, body in [
+        ("_all_docs queries with long URL keys", f"_all_docs/queries?limit=1&keys=[0{',0' * (10_000 // shrink)}]", {"queries": [{}] * 1000}),
+        ("_design view keys with a long id", "_design/d/_view/v", {"keys": [0] * 1000, "startkey_docid": "A" * (MIB // shrink), "limit": 1}),
+        ("_revs_diff of short ids", "_revs_diff", {str(n): ["1-a"] for n in range(240_000 // shrink)}),
+    ]:
+        yield f"couch:{name}", Prepared(setup, web("POST", f"{base}/{path}", body))
+    for name, query in [("repeated sort fields", {"sort": ["a"] * 1000}), ("overlapping fields", {"fields": aliases})]:
+        yield f"couch:_find with {name}", Prepared(setup, web("POST", f"{base}/_find", {"selector": {}, **query}, also=[413]))
+    index = itertools.chain(setup, [web("POST", f"{base}/_index", {"index": {"fields": aliases[:300]}})])
+    yield "couch:_find with overlapping index fields", Prepared(index, web("POST", f"{base}/_find", {"selector": {}, "sort": aliases[:300]}, also=[413]))
+    yield "couch:{database} DELETE", web("DELETE", base, also=[404])
+    yield "batch of too many operations", web("POST", "/v1/batch", {"operations": [{"collection": ""}] * max(10_001, 900_000 // shrink)}, also=[413])
 
 
 def texts(shrink: int) -> Workloads:

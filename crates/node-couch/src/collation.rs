@@ -13,7 +13,7 @@ static ROOT: LazyLock<CollatorBorrowed<'static>> = LazyLock::new(|| {
 });
 
 /// Ends a string, an array or an object, and sorts before all that could go on there.
-const END: u8 = 0;
+pub(crate) const END: u8 = 0;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Collation {
@@ -75,7 +75,7 @@ impl Collation {
         if self == Collation::Raw { raw } else { unicode }
     }
 
-    fn write(self, value: &Json, out: &mut Vec<u8>) {
+    pub(crate) fn write(self, value: &Json, out: &mut Vec<u8>) {
         out.push(self.rank(value));
         match value {
             Json::Null | Json::Bool(_) => {}

@@ -203,10 +203,17 @@ impl Design {
                 None => {}
             }
         }
+        let mut whole: Option<String> = None;
         for (name, role, text) in functions {
-            // Each source has a copy of the whole document.
-            let source = source(role, text, &self.json, &[]);
-            match database.data.run_design(&source, &[]).await {
+            // Compiling needs the document only for a `require` outside the function, which throws without it.
+            let alone = source(role, text, &"{}", &[]);
+            let mut compiled = database.data.run_design(&alone, &[]).await;
+            if matches!(compiled, Ok(Err(Failure::Thrown(_)))) {
+                let design: &String = whole.get_or_insert_with(|| self.json.to_string());
+                let complete = source(role, text, design, &[]);
+                compiled = database.data.run_design(&complete, &[]).await;
+            }
+            match compiled {
                 Ok(Err(Failure::Thrown(why))) => {
                     let reason = format!(
                         "Compilation of the {role} function in the '{name:.100}' view failed: {why}"

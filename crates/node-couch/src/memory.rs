@@ -1,6 +1,6 @@
 //! Reserves the memory of design documents, view rows and the results of functions.
 
-use atoll_node_data::memory::{Pool, Reservation};
+use atoll_node_data::memory::{MemoryBudget, Pool, Reservation};
 use atoll_node_data::{Data, DataError};
 use atoll_node_http::depth;
 
@@ -13,9 +13,35 @@ pub(super) fn hold(data: &Data, bytes: usize) -> Result<Reservation, DataError> 
     Ok(data.memory().admit_now(Pool::Clients, counted)?)
 }
 
-/// Changes what [`hold`] has reserved to cover `bytes` in total.
-pub(super) fn resize(held: &mut Reservation, bytes: usize) -> Result<(), DataError> {
-    Ok(held.resize_or_reject(bytes.saturating_sub(UNCOUNTED_BYTES))?)
+/// Like [`hold`], for data whose size is known only as it is built.
+pub(super) struct Growing {
+    budget: MemoryBudget,
+    held: Reservation,
+    bytes: usize,
+    other_bytes: usize,
+}
+
+impl Growing {
+    /// `other_bytes` is what the same request has reserved elsewhere, which no retry would free.
+    pub(super) fn new(data: &Data, other_bytes: usize) -> Growing {
+        Growing {
+            budget: data.memory().clone(),
+            held: data.memory().empty(Pool::Clients),
+            bytes: 0,
+            other_bytes,
+        }
+    }
+
+    pub(super) fn add(&mut self, bytes: usize) -> Result<(), DataError> {
+        self.bytes += bytes;
+        let counted = self.bytes.saturating_sub(UNCOUNTED_BYTES);
+        if counted > self.held.bytes() {
+            self.budget
+                .check(Pool::Clients, counted + self.other_bytes)?;
+            self.held.resize_or_reject(counted)?;
+        }
+        Ok(())
+    }
 }
 
 /// Waits for the memory that `work` uses temporarily, and runs it without blocking other requests.

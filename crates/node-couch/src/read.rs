@@ -7,7 +7,7 @@ use axum::body::Body;
 use axum::response::Response;
 use http::header::{ACCEPT, IF_NONE_MATCH};
 use serde::Deserialize;
-use serde_json::{Map, Value as Json, json};
+use serde_json::{Value as Json, json};
 
 use atoll_core::revisions::{Rev, keys};
 
@@ -29,6 +29,8 @@ struct Wanted {
 
 /// Revisions that are read a page at a time.
 struct Reading {
+    /// Replaces the id of each of `wanted`, if all belong to one document.
+    id: Option<String>,
     wanted: Vec<Wanted>,
     extras: Extras,
     latest: bool,
@@ -114,7 +116,7 @@ async fn open_revs(call: Call, id: String, mut extras: Extras, latest: bool) -> 
         .into_iter()
         .map(|rev| {
             incoming::rev(&rev).map(|_| Wanted {
-                id: id.clone(),
+                id: String::new(),
                 rev: Some(rev),
                 atts_since: None,
             })
@@ -129,6 +131,7 @@ async fn open_revs(call: Call, id: String, mut extras: Extras, latest: bool) -> 
     });
     extras.attachments |= boundary.is_some();
     let reading = Arc::new(Reading {
+        id: Some(id),
         wanted,
         extras,
         latest,
@@ -172,6 +175,7 @@ pub(super) async fn bulk(mut call: Call, body: Body) -> Result<Response> {
             .ok_or_else(|| Error::bad_request("Missing JSON list of 'docs'."))?,
     )?;
     let reading = Arc::new(Reading {
+        id: None,
         wanted,
         extras: Extras::of(&call.params)?,
         latest: call.params.flag("latest", false)?,
@@ -217,10 +221,18 @@ pub(super) async fn revs_diff(call: Call, body: Body, is_short: bool) -> Result<
     };
     let (_share, asked) = call.parse(body, QUERY_BYTES_MAX, parse).await?;
     let read = call.database.read(move |reader| {
-        let mut answer = Map::new();
+        // As a tree, the response would take 50 times the memory of the request.
+        let mut answer = String::from(if is_short {
+            r#"{"missing_revs":{"#
+        } else {
+            "{"
+        });
         for (id, revs) in &asked {
-            let (opened, mut missing, mut ancestors) =
-                (Opened::by_id(reader, id)?, Vec::from_iter(revs), Vec::new());
+            let (opened, mut missing, mut ancestors) = (
+                Opened::by_id(reader, id)?,
+                Vec::from_iter(revs),
+                Vec::<&Rev>::new(),
+            );
             if let Some(opened) = &opened {
                 missing.retain(|rev| **rev != opened.document.winner.rev);
                 if let Some(newest) = missing.iter().map(|rev| rev.generation).max() {
@@ -234,30 +246,38 @@ pub(super) async fn revs_diff(call: Call, body: Body, is_short: bool) -> Result<
                     );
                 }
             }
-            if !missing.is_empty() {
-                let lists = [("missing", missing), ("possible_ancestors", ancestors)]
-                    .into_iter()
-                    .filter(|(_, revs)| !revs.is_empty());
-                answer.insert(
-                    id.clone(),
-                    lists
-                        .map(|(name, revs)| {
-                            (name, Json::from_iter(revs.into_iter().map(Rev::to_string)))
-                        })
-                        .collect(),
-                );
+            if missing.is_empty() {
+                continue;
             }
+            if !answer.ends_with('{') {
+                answer.push(',');
+            }
+            answer.push_str(&json!(id).to_string());
+            if is_short {
+                push_revs(&mut answer, ":", &missing);
+                continue;
+            }
+            push_revs(&mut answer, r#":{"missing":"#, &missing);
+            if !ancestors.is_empty() {
+                push_revs(&mut answer, r#","possible_ancestors":"#, &ancestors);
+            }
+            answer.push('}');
         }
+        answer.push_str(if is_short { "}}\n" } else { "}\n" });
         Ok(answer)
     });
-    let mut answer = read.await?;
-    if is_short {
-        answer
-            .values_mut()
-            .for_each(|lists| *lists = lists["missing"].take());
-        return Ok(out::json(200, &json!({"missing_revs": answer})));
+    Ok(out::whole(200, out::JSON, read.await?))
+}
+
+/// Appends `label` and a JSON array.
+fn push_revs(text: &mut String, label: &str, revs: &[&Rev]) {
+    text.push_str(label);
+    text.push('[');
+    for (n, rev) in revs.iter().enumerate() {
+        text.push_str(if n == 0 { "" } else { "," });
+        text.push_str(&Json::from(rev.to_string()).to_string());
     }
-    Ok(out::json(200, &answer.into()))
+    text.push(']');
 }
 
 impl Reading {
@@ -267,7 +287,7 @@ impl Reading {
         let read = database.read(move |reader| {
             let (mut page, mut bytes, mut opened) = (Vec::new(), 0, None::<Opened<'_>>);
             for wanted in reading.wanted[from..].iter().take(PAGE) {
-                let id = &wanted.id;
+                let id = reading.id.as_ref().unwrap_or(&wanted.id);
                 if opened.as_ref().is_none_or(|last| last.document.id() != id) {
                     opened = Opened::by_id(reader, id)?;
                 }

@@ -7,6 +7,7 @@ use atoll_node_http::Refused;
 
 use super::error::Error;
 use super::incoming::{Incoming, Source};
+use super::memory::Growing;
 use super::validate::validate;
 use super::write::{Outcome, store};
 use super::{Result, json};
@@ -23,7 +24,8 @@ pub async fn validate_edits(
         sources: Vec::new(),
     }));
     let mut outcomes: Vec<Outcome> = vec![None; documents.len()];
-    let failure = Box::pin(validate(&database, &documents, &mut outcomes))
+    let mut held = Growing::new(&database.data, 0);
+    let failure = Box::pin(validate(&database, &documents, &mut outcomes, &mut held))
         .await
         .err();
     failure
@@ -35,7 +37,14 @@ pub async fn validate_edits(
 pub async fn write_document(database: Database, id: String, edit: Edit) -> Result<(), Refused> {
     let rejected = |error: Error| rejection(error, Reason::OutcomeUnknown);
     let document = incoming(id, edit).map_err(rejected)?;
-    let outcomes = Box::pin(store(&database, Batch::new(&database), vec![document])).await;
+    let mut held = Growing::new(&database.data, 0);
+    let outcomes = Box::pin(store(
+        &database,
+        Batch::new(&database),
+        vec![document],
+        &mut held,
+    ))
+    .await;
     for outcome in outcomes.map_err(rejected)? {
         outcome.map_err(rejected)?;
     }

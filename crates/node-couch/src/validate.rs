@@ -13,6 +13,7 @@ use super::Result;
 use super::design::{self, Design};
 use super::error::Error;
 use super::incoming::Incoming;
+use super::memory::Growing;
 use super::shown::{Extras, Opened, PAGE, PAGE_BYTES, Shown};
 use super::write::Outcome;
 use atoll_node_data::Database;
@@ -32,6 +33,7 @@ pub(super) async fn validate(
     database: &Database,
     documents: &[Incoming],
     outcomes: &mut [Outcome],
+    held: &mut Growing,
 ) -> Result<()> {
     for (Incoming { id, edit, .. }, outcome) in documents.iter().zip(&mut *outcomes) {
         if id.starts_with(keys::DESIGN)
@@ -77,7 +79,7 @@ pub(super) async fn validate(
     if sources.is_empty() {
         return Ok(());
     }
-    Box::pin(judge(database, &sources, documents, &open, outcomes)).await
+    Box::pin(judge(database, &sources, documents, &open, outcomes, held)).await
 }
 
 /// The design documents that have the function.
@@ -129,9 +131,9 @@ async fn judge(
     documents: &[Incoming],
     open: &[usize],
     outcomes: &mut [Outcome],
+    held: &mut Growing,
 ) -> Result<()> {
     let mut open = open.iter().copied().peekable();
-    let (mut held, mut reason_bytes) = (super::memory::hold(&database.data, 0)?, 0);
     while open.peek().is_some() {
         let (mut numbers, mut calls, mut bytes) = (Vec::new(), Vec::new(), 0);
         while calls.len() < PAGE
@@ -162,8 +164,7 @@ async fn judge(
                 let refusal = refusal(source, verdict, documents[n].edit.is_replicated);
                 if let Some(error) = refusal.as_ref().filter(|_| outcomes[n].is_none()) {
                     // The function chooses the reason, and the response has a copy of it.
-                    reason_bytes += 2 * error.reason.len();
-                    super::memory::resize(&mut held, reason_bytes)?;
+                    held.add(2 * error.reason.len())?;
                 }
                 outcomes[n] = outcomes[n].take().or(refusal.map(Err));
             }

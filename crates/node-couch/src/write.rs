@@ -15,9 +15,11 @@ use atoll_core::revisions::{Attachment, CHUNK_BYTES, Edit, Rev, keys};
 use super::call::{Call, REQUEST_BYTES_MAX};
 use super::error::{Error, outcome};
 use super::incoming::{self, Incoming, Source};
+use super::memory::Growing;
 use super::validate::validate;
-use super::{Result, attachments, json, memory, multipart, out};
+use super::{Result, attachments, json, multipart, out};
 use atoll_node_data::Batch;
+use atoll_node_data::memory::Reservation;
 use atoll_node_data::{DataError, Database};
 
 /// What became of a document; `None` while that is open.
@@ -148,7 +150,12 @@ pub(super) async fn delete(call: Call, id: String) -> Result<Response> {
 
 pub(super) async fn bulk(call: Call, body: Body) -> Result<Response> {
     let mut is_replicated = !call.params.flag("new_edits", true)?;
-    let mut held = memory::hold(&call.database.data, 0)?;
+    let body = atoll_node_http::body::read(&call.http, body, REQUEST_BYTES_MAX).await?;
+    let (body, share) = (bytes::Bytes::clone(&body), body.into_share());
+    let mut held = Growing::new(
+        &call.database.data,
+        share.as_ref().map_or(0, Reservation::bytes),
+    );
     let parse = move |text: &str| {
         let mut documents = "";
         json::members(text, "Request body", |name, value| {
@@ -168,12 +175,13 @@ pub(super) async fn bulk(call: Call, body: Body) -> Result<Response> {
         })?;
         let (mut parsed, mut refused) = (Vec::new(), Vec::new());
         // The reservation of the body covers this much.
-        let (covered_bytes, mut bytes) = (2 * text.len(), 0_usize);
+        let mut covered_bytes = 2 * text.len();
         for text in json::elements(documents, "`docs` parameter")? {
             match Incoming::parse(text, None, None, is_replicated) {
                 Ok(document) => {
-                    bytes += document.metadata_bytes();
-                    memory::resize(&mut held, bytes.saturating_sub(covered_bytes))?;
+                    let bytes = document.metadata_bytes();
+                    held.add(bytes.saturating_sub(covered_bytes))?;
+                    covered_bytes = covered_bytes.saturating_sub(bytes);
                     parsed.push(document);
                 }
                 Err(error) if is_replicated => refused.push(Row::of_unread(text, error)?),
@@ -182,7 +190,7 @@ pub(super) async fn bulk(call: Call, body: Body) -> Result<Response> {
         }
         Ok((parsed, refused, held))
     };
-    let (_share, (documents, refused, _held)) = call.parse(body, REQUEST_BYTES_MAX, parse).await?;
+    let (documents, refused, mut held) = call.parse_bytes(body, parse).await?;
     let named = Vec::from_iter(documents.iter().map(|Incoming { id, edit, .. }| {
         (
             id.clone(),
@@ -192,7 +200,13 @@ pub(super) async fn bulk(call: Call, body: Body) -> Result<Response> {
                 .map(Rev::to_string),
         )
     }));
-    let outcomes = store(&call.database, Batch::new(&call.database), documents).await?;
+    let outcomes = store(
+        &call.database,
+        Batch::new(&call.database),
+        documents,
+        &mut held,
+    )
+    .await?;
     // Of replicated revisions only failures are told.
     let rows = named
         .into_iter()
@@ -229,7 +243,8 @@ pub(super) async fn store_one(
         document.id.clone(),
         call.params.choice("batch", &["false", "ok"])? == "ok",
     );
-    let rev = store(&call.database, batch, vec![document])
+    let mut held = Growing::new(&call.database.data, 0);
+    let rev = store(&call.database, batch, vec![document], &mut held)
         .await?
         .remove(0)?
         .to_string();
@@ -248,9 +263,9 @@ pub(super) async fn store(
     database: &Database,
     mut batch: Batch<'_>,
     mut documents: Vec<Incoming>,
+    held: &mut Growing,
 ) -> Result<Vec<Result<Rev>>> {
     let (mut outcomes, mut earlier) = (vec![None; documents.len()], HashMap::new());
-    let (mut held, mut bytes) = (memory::hold(&database.data, 0)?, 0);
     for (document, outcome) in documents.iter_mut().zip(&mut outcomes) {
         if !document.sources.is_empty() {
             let before = document.metadata_bytes();
@@ -261,11 +276,10 @@ pub(super) async fn store(
             ))
             .await?;
             // A stub gets the stored content type and digest, and `earlier` keeps a copy.
-            bytes += 2 * document.metadata_bytes().saturating_sub(before);
-            memory::resize(&mut held, bytes)?;
+            held.add(2 * document.metadata_bytes().saturating_sub(before))?;
         }
     }
-    validate(database, &documents, &mut outcomes).await?;
+    validate(database, &documents, &mut outcomes, held).await?;
     for (number, Incoming { id, edit, sources }) in documents.into_iter().enumerate() {
         if outcomes[number].is_some() {
             continue;

@@ -40,7 +40,7 @@ pub(crate) async fn batch(http: V1, request: Request) -> Answer {
     let depth_max = JSON_DEPTH_MAX + DEPTH_OF_VALUES;
     let body = body::read_json(&http, &head.media, body, REQUEST_BYTES_MAX, depth_max).await?;
     let work = http.data().work();
-    let BatchItems { mut operations } = work.run_sized(body.len(), || json::shape(&body))?;
+    let BatchItems { mut operations } = work.run_sized(body.len(), || parse(&body))?;
     let body_bytes = body.len();
     let _memory = body.into_share();
     check_count(operations.len())?;
@@ -84,6 +84,19 @@ pub(crate) async fn batch(http: V1, request: Request) -> Answer {
         result.map_err(place).and_then(answer)
     })
     .await)
+}
+
+/// Counts the operations of a long body first, because a short operation takes many times its size once it is parsed.
+fn parse(text: &Bytes) -> Result<BatchItems, Refused> {
+    #[derive(serde::Deserialize)]
+    #[serde(deny_unknown_fields)]
+    struct Counted {
+        operations: Vec<serde::de::IgnoredAny>,
+    }
+    if text.len() > body::UNCOUNTED_BYTES {
+        check_count(json::shape::<Counted>(text)?.operations.len())?;
+    }
+    json::shape(text)
 }
 
 /// Gives the one `create` without a key a UUID, and answers with its place. It is written first, as the store chooses the key

@@ -60,6 +60,27 @@ test("the documents of _bulk_get share a long atts_since", async () => {
   assert.deepEqual(results.map(({ docs }) => docs[0].ok._attachments.f.data), [undefined, "eA=="]);
 });
 
+test("_revs_diff, _missing_revs and open_revs report missing revisions", async () => {
+  const url = await database("missing", { _id: "a" }, { _id: "b" });
+  const [a, b] = [await call("GET", `${url}/a`), await call("GET", `${url}/b`)];
+  const asked = { '"{': ["1-x", "1-y"], a: ["2-x"], b: [b._rev] };
+  assert.deepEqual(await call("POST", `${url}/_revs_diff`, asked), { '"{': { missing: ["1-x", "1-y"] }, a: { missing: ["2-x"], possible_ancestors: [a._rev] } });
+  assert.deepEqual(await call("POST", `${url}/_missing_revs`, asked), { missing_revs: { '"{': ["1-x", "1-y"], a: ["2-x"] } });
+  assert.deepEqual(await call("POST", `${url}/_revs_diff`, {}), {});
+  assert.deepEqual(await call("GET", `${url}/a?open_revs=["${a._rev}","2-x"]`), [{ ok: a }, { missing: "2-x" }]);
+});
+
+test("a view can require a module while it is compiled", async () => {
+  const views = { lib: { a: "exports.n = 1" }, n: { map: `var a = require("views/lib/a"); ${map}` } };
+  const url = await database("modules", { _id: "_design/app", views });
+  assert.equal((await ask("PUT", `${url}/_design/other`, { views: { n: views.n } })).json.error, "compilation_error");
+});
+
+test("a long batch is counted before its operations are parsed", async () => {
+  const { json } = await ask("POST", `${store.servers.eu}/v1/batch`, { operations: many(50_000, () => 0) });
+  assert.match(json.detail, /at most 10000 operations/);
+});
+
 test("Mango indexes reserve the copies of their design document's id", async () => {
   const url = await database("indexes", { _id: `_design/${"x".repeat(7000)}`, language: "query", views: named(8000, { map: { fields: {} } }) });
   await lacksMemory(`${url}/_find`, { selector: {} });
@@ -74,4 +95,16 @@ test("_bulk_docs reserves resolved stubs, validators' reasons and parsed histori
   await lacksMemory(`${reasons}/_bulk_docs`, { docs: many(1000, () => ({})) });
   const _revisions = { start: 20_000, ids: many(20_000, () => "a") };
   await lacksMemory(`${histories}/_bulk_docs`, { new_edits: false, docs: many(120, (n) => ({ _id: `d${n}`, _revisions })) });
+});
+
+test("overlapping fields keep their order, and their copies are reserved", async () => {
+  const url = await database("aliases", { a: ["x".repeat(1e6)], b: { c: 1, d: [2] }, e: [3] });
+  const { docs } = await call("POST", `${url}/_find`, { selector: {}, fields: ["e.00", "b.d.0", "b", "b.c", "absent", "e.0"] });
+  assert.deepEqual(docs, [{ e: { "00": 3, 0: 3 }, b: { c: 1, d: [2] } }]);
+  assert.deepEqual([docs[0], docs[0].b].flatMap(Object.keys), ["e", "b", "c", "d"]);
+  const fields = many(300, (n) => `a.${"0".repeat(n + 1)}`);
+  await lacksMemory(`${url}/_find`, { selector: {}, fields });
+  await call("POST", `${url}/_index`, { index: { fields } });
+  await lacksMemory(`${url}/_find`, { selector: {}, sort: fields });
+  await call("DELETE", url);
 });

@@ -12,10 +12,11 @@ use atoll_node_data::memory::{Reservation, WRITE_COPIES};
 use atoll_node_http::depth;
 
 use super::Row;
-use crate::collation::Collation;
+use crate::collation::{Collation, END};
 use crate::design::{self, Design};
 use crate::error::Error;
 use crate::mango::{Path, Projection, Selector, parse_selector};
+use crate::memory::Growing;
 use crate::{Result, memory};
 
 /// A Mango index has documents up to this size as its values, which spares a query two lookups for each.
@@ -180,20 +181,25 @@ impl Definition {
                 named.extend(&paths);
                 let projection = Projection::of(&database.data, texts, named).await?;
                 let mut ids = ids.into_iter();
+                let mut key_memory = Growing::new(data, projection.reserved_bytes());
+                let mut failure: Option<Error> = None;
                 let rows = projection.map(&database.data, |text, document| {
-                    let (id, document) = (ids.next()?, document?);
+                    let (id, document) = (ids.next()?, document.filter(|_| failure.is_none())?);
                     filter
                         .iter()
                         .all(|filter| filter.matches(&document))
                         .then_some(())?;
-                    let key: Json = paths
+                    let values: Vec<&Json> = paths
                         .iter()
-                        .map(|path| path.value(&document).cloned())
+                        .map(|path| path.value(&document))
                         .collect::<Option<_>>()?;
+                    let (place, key) = array_key(collation, &values, &mut key_memory)
+                        .map_err(|error| failure = Some(error))
+                        .ok()?;
                     Some(Row {
-                        place: Row::place(collation, &key, &id, 0),
+                        place: Row::place_after(place, &id, 0),
                         id,
-                        key: key.to_string(),
+                        key,
                         value: match text.len() <= KEPT_BYTES_MAX
                             && document.get("_conflicts").is_none()
                             && is_plain
@@ -203,6 +209,10 @@ impl Definition {
                         },
                     })
                 });
+                if let Some(error) = failure {
+                    return Err(error);
+                }
+                drop(key_memory);
                 let bytes: usize = rows.iter().flatten().map(Row::bytes).sum();
                 let held = memory::hold(data, WRITE_COPIES * bytes)?;
                 Ok((rows.into_iter().map(Vec::from_iter).collect(), held))
@@ -218,6 +228,25 @@ impl Fields {
             .map(|name| Path::parse(name).map_err(Into::into))
             .collect()
     }
+}
+
+/// The sort key and the JSON of an array. Fields can overlap, so these can be much larger than their document.
+fn array_key(
+    collation: Collation,
+    values: &[&Json],
+    held: &mut Growing,
+) -> Result<(Vec<u8>, String)> {
+    let (mut place, mut text) = (collation.prefix([]), String::from("["));
+    for (n, value) in values.iter().enumerate() {
+        let before = place.len() + text.len();
+        collation.write(value, &mut place);
+        text.push_str(if n == 0 { "" } else { "," });
+        text.push_str(&value.to_string());
+        held.add(place.len() + text.len() - before)?;
+    }
+    place.push(END);
+    text.push(']');
+    Ok((place, text))
 }
 
 /// Estimates the memory of [`emitted_rows`]: of the rows until they are stored, and of the largest JSON tree.

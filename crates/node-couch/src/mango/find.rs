@@ -11,7 +11,7 @@ use serde_json::{Value as Json, json};
 use tokio::time::Instant;
 
 use atoll_core::revisions::keys;
-use atoll_node_data::memory::Pool;
+use atoll_node_data::memory::{Pool, Reservation};
 use atoll_node_data::{DataError, Database};
 
 use super::Projection;
@@ -22,6 +22,7 @@ use crate::call::Call;
 use crate::collation::Collation;
 use crate::error::Error;
 use crate::index::{Index, Page, Row};
+use crate::memory::Growing;
 use crate::out::{self, Out};
 use crate::shown::{Opened, PAGE, PAGE_BYTES};
 use crate::walk::{Listed, Walk};
@@ -39,6 +40,10 @@ struct Search {
     index: Option<Arc<Index>>,
     is_sorted: bool,
     examined: usize,
+    /// What is reserved for the parsed query.
+    query_bytes: usize,
+    /// The sort keys and `fields` of the current page, which can repeat one value many times.
+    page_memory: Option<Growing>,
 }
 
 /// A document that may match.
@@ -83,6 +88,9 @@ pub(crate) async fn find(call: Call, body: Body) -> Result<Response> {
         extras: Some(query.extras.clone()),
         is_over: query.limit == 0,
     };
+    let retained = call.retained.replace(None);
+    let query_bytes = retained.as_ref().map_or(0, Reservation::bytes);
+    call.retained.replace(retained);
     let mut search = Search {
         database: call.database,
         query,
@@ -90,6 +98,8 @@ pub(crate) async fn find(call: Call, body: Body) -> Result<Response> {
         index,
         is_sorted,
         examined: 0,
+        query_bytes,
+        page_memory: None,
     };
     out::streamed(out::JSON, move |mut out| async move {
         out.text("{\"docs\":[\n");
@@ -182,6 +192,7 @@ impl Search {
 
     /// What matches of the next page; `wanted` at most.
     async fn next(&mut self, wanted: usize) -> Result<Vec<Found>> {
+        self.page_memory = None;
         let (size, mut found) = (
             if self.examined == 0 {
                 wanted.min(PAGE)
@@ -201,22 +212,20 @@ impl Search {
         paths.extend(self.query.sort.paths.iter().chain(&self.query.fields));
         let projection = Projection::of(data, texts, paths).await?;
         let (mut names, mut examined) = (names.into_iter(), 0);
-        // A sort can name one value many times, so its keys can be much larger than the page.
-        let (mut held, mut place_bytes, mut reserved) = (crate::memory::hold(data, 0)?, 0, Ok(()));
+        let mut held = Growing::new(data, self.query_bytes + projection.reserved_bytes());
+        let mut reserved: Result<()> = Ok(());
         projection.map(data, |text, json| {
             if let Some((place, id)) = names
                 .next()
                 .filter(|_| found.len() < wanted && reserved.is_ok())
             {
                 examined += 1;
-                if let Some(one) = self.take(Candidate { place, id, text }, json) {
-                    place_bytes += one.place.len();
-                    reserved = crate::memory::resize(&mut held, place_bytes);
-                    found.push(one);
-                }
+                let taken = self.take(Candidate { place, id, text }, json, &mut held);
+                reserved = taken.transpose().map(|one| found.extend(one));
             }
         });
         reserved?;
+        self.page_memory = Some(held);
         self.examined += examined;
         Ok(found)
     }
@@ -284,7 +293,8 @@ impl Search {
             text,
         }: Candidate,
         json: Option<Json>,
-    ) -> Option<Found> {
+        held: &mut Growing,
+    ) -> Option<Result<Found>> {
         let query = &self.query;
         let json = json.filter(|json| query.selector.matches(json))?;
         let key: Vec<&Json> = query
@@ -299,10 +309,13 @@ impl Search {
             place = Row::place_after(key, &id, 0);
         }
         let json = if query.fields.is_empty() {
-            text
+            Ok(text)
         } else {
-            query.chosen(&json).to_string()
+            query.chosen(&json, held)
         };
-        Some(Found { place, json })
+        Some(json.and_then(|json| {
+            held.add(place.len())?;
+            Ok(Found { place, json })
+        }))
     }
 }

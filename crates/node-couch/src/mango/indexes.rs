@@ -5,7 +5,6 @@ use axum::response::Response;
 use serde_json::{Value as Json, json};
 use twox_hash::XxHash3_128;
 
-use atoll_node_data::memory::Reservation;
 use atoll_node_data::{Batch, Database};
 
 use super::query::{Sort, check_keys, design_id, missing_key};
@@ -15,7 +14,8 @@ use crate::design::Design;
 use crate::error::Error;
 use crate::incoming::Incoming;
 use crate::index::{Definition, Fields, Mapper};
-use crate::{Result, memory, out, route, server, write};
+use crate::memory::Growing;
+use crate::{Result, out, route, server, write};
 
 /// Of writing a design document that others write, too.
 const ATTEMPTS: usize = 10;
@@ -52,8 +52,8 @@ impl Listed {
 }
 
 /// Those of declared fields, then by design document and name.
-pub(super) async fn all(call: &Call) -> Result<(Vec<Listed>, Reservation)> {
-    let (mut held, mut bytes) = (memory::hold(&call.database.data, 0)?, 0);
+pub(super) async fn all(call: &Call) -> Result<(Vec<Listed>, Growing)> {
+    let mut held = Growing::new(&call.database.data, 0);
     let catalog = call.http.data().catalog();
     let declared = catalog
         .collections
@@ -84,8 +84,7 @@ pub(super) async fn all(call: &Call) -> Result<(Vec<Listed>, Reservation)> {
         );
         names.sort();
         // Each index repeats the id of its design document: here, and twice in a listing.
-        bytes += names.len() * 3 * design.id.len();
-        memory::resize(&mut held, bytes)?;
+        held.add(names.len() * 3 * design.id.len())?;
         let modules = Definition::modules(design);
         all.extend(names.into_iter().filter_map(|name| {
             Listed::of(Definition::with_modules(design, name, &modules).ok()?, None)
@@ -260,7 +259,8 @@ async fn change(database: &Database, id: &str, edit: impl Fn(&mut Json) -> bool)
             design.json
         };
         let document = Incoming::parse(&json.to_string(), Some(design.id), design.rev, false)?;
-        match write::store(database, Batch::new(database), vec![document])
+        let mut held = Growing::new(&database.data, 0);
+        match write::store(database, Batch::new(database), vec![document], &mut held)
             .await?
             .remove(0)
         {

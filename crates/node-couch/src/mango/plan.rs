@@ -1,6 +1,7 @@
 //! Chooses the index of a query by CouchDB's rules, so that documents come in the same order.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use axum::body::Body;
 use axum::response::Response;
@@ -49,8 +50,9 @@ impl Plan {
             !use_index.is_empty() && use_index.iter().zip(own).all(|(a, b)| a == b)
         };
         let (mut usable, _memory) = indexes::all(call).await?;
+        let sorted_by = BTreeSet::from_iter(sort.paths.iter().map(|path| path.0.as_slice()));
         usable.retain(|index| {
-            (index.filter().is_none() || is_named(index)) && is_usable(index, query)
+            (index.filter().is_none() || is_named(index)) && is_usable(index, query, &sorted_by)
         });
         let rank = |index: &Listed| {
             let bounded = index
@@ -109,15 +111,18 @@ impl Plan {
 }
 
 /// An index lacks the documents that lack one of its fields.
-fn is_usable(index: &Listed, query: &Query) -> bool {
-    let Query { selector, sort, .. } = query;
+fn is_usable(index: &Listed, query: &Query, sorted_by: &BTreeSet<&[String]>) -> bool {
+    let selector = &query.selector;
     let is_there = |path: &Path| {
-        selector.requires(path) || sort.paths.contains(path) || path.is_id() || path.0 == ["_rev"]
+        sorted_by.contains(path.0.as_slice())
+            || selector.requires(path)
+            || path.is_id()
+            || path.0 == ["_rev"]
     };
     // Nobody has asked for that of a declared field, so it must be of some use.
-    let helps = |path| {
+    let helps = |path: &Path| {
         selector.constant(&Path::id()).is_none()
-            && (sort.paths.contains(path) || !selector.bounds(path).is_empty())
+            && (sorted_by.contains(path.0.as_slice()) || !selector.bounds(path).is_empty())
     };
     index.paths.iter().all(is_there)
         && sorts(&index.paths, query)

@@ -22,7 +22,7 @@ pub(crate) struct Projection {
     /// Each text, and its reduced form if it is long.
     documents: Vec<(String, Option<String>)>,
     bytes: usize,
-    _memory: [Reservation; 2],
+    memory: [Reservation; 2],
 }
 
 impl Projection {
@@ -37,10 +37,13 @@ impl Projection {
         let held = data.memory().admit_now(Pool::Clients, text_bytes);
         let held = held.map_err(DataError::from)?;
         let (documents, tree_bytes) = data.work().run_sized(bytes, || {
-            let paths = Vec::from_iter(paths.iter().map(|path| path.0.as_slice()));
+            let mut paths = Vec::from_iter(paths.iter().map(|path| path.0.as_slice()));
+            if bytes > SHORT_BYTES {
+                paths.sort_unstable();
+            }
             let (mut documents, mut tree_bytes) = (Vec::new(), 0_usize);
             for text in texts {
-                let reduced = (text.len() > SHORT_BYTES).then(|| reduce(&text, &paths));
+                let reduced = (text.len() > SHORT_BYTES).then(|| reduce(&text, &paths, 0));
                 if let Some(reduced) = &reduced {
                     tree_bytes = tree_bytes.max(depth::tree_bytes(reduced.as_bytes()));
                 }
@@ -52,8 +55,12 @@ impl Projection {
         Ok(Projection {
             documents,
             bytes,
-            _memory: [held, tree.map_err(DataError::from)?],
+            memory: [held, tree.map_err(DataError::from)?],
         })
+    }
+
+    pub(crate) fn reserved_bytes(&self) -> usize {
+        self.memory.iter().map(Reservation::bytes).sum()
     }
 
     /// Calls `visit` in order with each document's whole text and its parsed fields.
@@ -71,16 +78,22 @@ impl Projection {
 }
 
 /// Removes the members of objects that none of `paths` leads to or through.
-fn reduce(text: &str, paths: &[&[String]]) -> String {
-    if text.len() <= SHORT_BYTES || paths.iter().any(|path| path.is_empty()) {
+///
+/// The paths are sorted, and their first `level` names lead to `text`.
+fn reduce(text: &str, paths: &[&[String]], level: usize) -> String {
+    if text.len() <= SHORT_BYTES || paths.first().is_some_and(|path| path.len() == level) {
         return text.to_owned();
     }
     let mut kept = Vec::new();
     let visited = json::members(text, "Document", |name, value| {
-        let through = paths.iter().filter(|path| path[0] == name);
-        let below = Vec::from_iter(through.map(|path| &path[1..]));
+        let rest = &paths[paths.partition_point(|path| path[level].as_str() < name)..];
+        let below = &rest[..rest.partition_point(|path| path[level] == name)];
         if !below.is_empty() {
-            kept.push(format!("{}:{}", Json::from(name), reduce(value, &below)));
+            kept.push(format!(
+                "{}:{}",
+                Json::from(name),
+                reduce(value, below, level + 1)
+            ));
         }
         Ok(())
     });
@@ -103,7 +116,7 @@ mod tests {
         let text = json!({"a": {"b": 1, "c": long}, "d": long, "e": 2}).to_string();
         let reduced = |names: &[&str]| {
             let path = Vec::from_iter(names.iter().copied().map(String::from));
-            reduce(&text, &[path.as_slice()])
+            reduce(&text, &[path.as_slice()], 0)
         };
         assert_eq!(reduced(&["a", "b"]), r#"{"a":{"b":1}}"#);
         assert_eq!(reduced(&["a", "absent"]), r#"{"a":{}}"#);

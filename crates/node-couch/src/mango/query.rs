@@ -1,6 +1,6 @@
 //! The body of `_find` and `_explain`.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use axum::body::Body;
 use base64::Engine as _;
@@ -12,6 +12,7 @@ use atoll_core::revisions::keys;
 use super::{Path, Selector, parse_selector};
 use crate::call::Call;
 use crate::error::Error;
+use crate::memory::Growing;
 use crate::params::Params;
 use crate::shown::Extras;
 use crate::{Result, route, view};
@@ -98,27 +99,47 @@ impl Query {
         })
     }
 
-    /// The `fields` of a document.
-    pub(super) fn chosen(&self, document: &Json) -> Json {
-        let mut chosen = json!({});
-        let mut seen = BTreeSet::new();
-        for (path, value) in self
+    /// The JSON of a document's `fields`. It can exceed the document, because `a.0` and `a.00` name the same element.
+    pub(super) fn chosen(&self, document: &Json, held: &mut Growing) -> Result<String> {
+        let fields = self
             .fields
             .iter()
-            .filter_map(|path| Some((path, path.value(document)?)))
-        {
-            if !seen.insert(&path.0) {
-                continue;
-            }
-            let place = path.0.iter().try_fold(&mut chosen, |object, name| {
-                Some(object.as_object_mut()?.entry(name).or_insert(json!({})))
-            });
-            if let Some(place) = place {
-                *place = value.clone();
-            }
-        }
-        chosen
+            .filter_map(|path| Some((path.0.as_slice(), path.value(document)?)));
+        let mut text = String::new();
+        write_fields(&mut text, fields.collect(), held)?;
+        Ok(text)
     }
+}
+
+/// The rest of a path, and the value at its end.
+type Field<'a> = (&'a [String], &'a Json);
+
+/// Members are in the order of their first mention. A field includes all those below it.
+fn write_fields(out: &mut String, fields: Vec<Field<'_>>, held: &mut Growing) -> Result<()> {
+    let mut members: Vec<(&str, Vec<Field<'_>>)> = Vec::new();
+    let mut places: BTreeMap<&str, usize> = BTreeMap::new();
+    for (path, value) in fields {
+        let Some((name, below)) = path.split_first() else {
+            let text = value.to_string();
+            held.add(text.len())?;
+            out.push_str(&text);
+            return Ok(());
+        };
+        let place = *places.entry(name.as_str()).or_insert(members.len());
+        if place == members.len() {
+            members.push((name.as_str(), Vec::new()));
+        }
+        members[place].1.push((below, value));
+    }
+    out.push('{');
+    for (n, (name, below)) in members.into_iter().enumerate() {
+        let label = format!("{}{}:", if n == 0 { "" } else { "," }, Json::from(name));
+        held.add(label.len())?;
+        out.push_str(&label);
+        write_fields(out, below, held)?;
+    }
+    out.push('}');
+    Ok(())
 }
 
 impl Sort {
