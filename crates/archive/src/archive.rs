@@ -20,7 +20,7 @@ use crate::error::{ArchiveError, aside, unless_damaged};
 use crate::layout::{
     self, LATEST, Label, Latest, POINTS, Point, RESTORES, SEGMENTS, Segment, WHOLES, Whole, WholeId,
 };
-use crate::seal::{Seal, hex};
+use crate::seal::{OBJECT_BYTES_MAX, Seal, hex};
 use crate::variables::Variables;
 
 /// Objects that are on their way at once.
@@ -299,7 +299,16 @@ impl Archive {
         &self,
         name: &str,
     ) -> Result<Option<M>, ArchiveError> {
-        let Some((content, bytes)) = self.content(name).await? else {
+        self.find_within(name, OBJECT_BYTES_MAX).await
+    }
+
+    /// An object over `bytes_max`, stored or decompressed, is an [`ArchiveError::Object`].
+    pub(crate) async fn find_within<M: Message + Default>(
+        &self,
+        name: &str,
+        bytes_max: usize,
+    ) -> Result<Option<M>, ArchiveError> {
+        let Some((content, bytes)) = self.content(name, bytes_max).await? else {
             return Ok(None);
         };
         self.traffic.add(bytes);
@@ -309,12 +318,16 @@ impl Archive {
     }
 
     /// With the length of its object.
-    pub(crate) async fn content(&self, name: &str) -> Result<Option<(Bytes, usize)>, ArchiveError> {
-        let Some(object) = self.bucket.get(name).await? else {
+    pub(crate) async fn content(
+        &self,
+        name: &str,
+        bytes_max: usize,
+    ) -> Result<Option<(Bytes, usize)>, ArchiveError> {
+        let Some(object) = self.bucket.get_within(name, bytes_max).await? else {
             return Ok(None);
         };
-        let (seal, name) = (Arc::clone(&self.seal), name.to_owned());
-        aside(move || Ok(Some((seal.open(&name, &object)?, object.len())))).await
+        let (seal, name, bytes) = (Arc::clone(&self.seal), name.to_owned(), object.len());
+        aside(move || Ok(Some((seal.open(&name, object.into(), bytes_max)?, bytes)))).await
     }
 
     /// Writes an object, and reads it back.

@@ -69,12 +69,27 @@ impl Bucket {
 
     /// `None` when it is not there.
     pub(crate) async fn get(&self, name: &str) -> Result<Option<Bytes>, ArchiveError> {
-        Ok(self.object(name).await?.map(|object| object.bytes))
+        self.get_within(name, OBJECT_BYTES_MAX).await
+    }
+
+    /// Fails without downloading an object over `bytes_max`.
+    pub(crate) async fn get_within(
+        &self,
+        name: &str,
+        bytes_max: usize,
+    ) -> Result<Option<Bytes>, ArchiveError> {
+        Ok(self
+            .object(name, bytes_max)
+            .await?
+            .map(|object| object.bytes))
     }
 
     /// When an object was written; `None` when it is not there.
     pub(crate) async fn changed_ms(&self, name: &str) -> Result<Option<u64>, ArchiveError> {
-        Ok(self.object(name).await?.map(|object| object.changed_ms))
+        Ok(self
+            .object(name, OBJECT_BYTES_MAX)
+            .await?
+            .map(|object| object.changed_ms))
     }
 
     /// Writes an object, and reads it back. With [`PutMode::Create`], other bytes under that name are
@@ -96,7 +111,7 @@ impl Bucket {
             }
             Err(error) => return Err(error.into()),
         };
-        match (self.object(name).await?, refusal) {
+        match (self.object(name, OBJECT_BYTES_MAX).await?, refusal) {
             // It may be that of a first attempt, whose answer was lost.
             (Some(object), _) if object.bytes == bytes => {
                 *self.clock.lock().unwrap_or_else(PoisonError::into_inner) =
@@ -136,9 +151,9 @@ impl Bucket {
         Ok(all)
     }
 
-    async fn object(&self, name: &str) -> Result<Option<Object>, ArchiveError> {
+    async fn object(&self, name: &str, bytes_max: usize) -> Result<Option<Object>, ArchiveError> {
         match self.store.get(&name.into()).await {
-            Ok(found) if found.meta.size > OBJECT_BYTES_MAX as u64 => {
+            Ok(found) if found.meta.size > bytes_max as u64 => {
                 Err(ArchiveError::of(name, "exceeds the maximum object size"))
             }
             Ok(found) => Ok(Some(Object {

@@ -139,6 +139,7 @@ impl Archive {
             if is_over {
                 return Ok(cut);
             }
+            drop(rest);
             match segments.try_next().await? {
                 Some(next) if next.goes_on(&reached, at_ms)? => rest = next,
                 Some(_) | None => return Ok(cut),

@@ -16,6 +16,7 @@ mod error;
 mod later;
 mod layout;
 mod prune;
+mod read_ahead;
 mod replay;
 mod seal;
 mod server;

@@ -160,44 +160,21 @@ impl Archive {
     }
 
     fn chunks(&self, digests: Vec<Bytes>) -> BoxStream<'static, Result<Chunk, ArchiveError>> {
-        let archive = self.clone();
-        read_ahead(digests, move |digest| {
-            let archive = archive.clone();
-            async move { archive.read(&layout::chunk_name(&digest)).await }
-        })
+        let names = digests
+            .into_iter()
+            .map(|digest| layout::chunk_name(&digest));
+        self.read_ahead(names, AT_ONCE)
     }
 
     pub(crate) fn segments(
         &self,
         numbers: RangeInclusive<u64>,
     ) -> BoxStream<'static, Result<Rest, ArchiveError>> {
-        let archive = self.clone();
-        read_ahead(numbers, move |number| {
-            let archive = archive.clone();
-            async move {
-                let segment = archive.segment(number).await?;
-                Ok(Rest { number, segment })
-            }
-        })
+        self.read_ahead(numbers.clone().map(layout::segment_name), AT_ONCE)
+            .zip(stream::iter(numbers))
+            .map(|(segment, number)| segment.map(|segment| Rest { number, segment }))
+            .boxed()
     }
-}
-
-/// As tasks, so that they go on while the reader applies what it has.
-fn read_ahead<I, T, F>(
-    items: I,
-    read: impl Fn(I::Item) -> F + Send + 'static,
-) -> BoxStream<'static, Result<T, ArchiveError>>
-where
-    I: IntoIterator<IntoIter: Send + 'static>,
-    F: Future<Output = Result<T, ArchiveError>> + Send + 'static,
-    T: Send + 'static,
-{
-    let tasks = stream::iter(items)
-        .map(move |item| tokio::spawn(read(item)))
-        .buffered(AT_ONCE);
-    tasks
-        .map(|done| done.unwrap_or_else(|error| Err(ArchiveError::Unreachable(error.to_string()))))
-        .boxed()
 }
 
 impl Replay {

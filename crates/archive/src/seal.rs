@@ -90,7 +90,12 @@ impl Seal {
         Ok([&header, &nonce[..], &packed, tag.as_ref()].concat().into())
     }
 
-    pub(crate) fn open(&self, name: &str, object: &[u8]) -> Result<Bytes, ArchiveError> {
+    pub(crate) fn open(
+        &self,
+        name: &str,
+        mut object: Vec<u8>,
+        bytes_max: usize,
+    ) -> Result<Bytes, ArchiveError> {
         let damaged = || {
             ArchiveError::of(
                 name,
@@ -102,7 +107,7 @@ impl Seal {
             )
         };
         let (header, rest) = object
-            .split_first_chunk::<HEADER_BYTES>()
+            .split_first_chunk_mut::<HEADER_BYTES>()
             .filter(|(header, _)| header.starts_with(MAGIC))
             .ok_or_else(damaged)?;
         let [.., format, level, _] = *header;
@@ -114,7 +119,7 @@ impl Seal {
                 ),
             ));
         }
-        let (covered, mut opened) = ([header, name.as_bytes()].concat(), Vec::new());
+        let covered = [&header[..], name.as_bytes()].concat();
         let packed = match &self.0 {
             None => {
                 rest.split_last_chunk::<32>()
@@ -123,13 +128,12 @@ impl Seal {
                     .0
             }
             Some(keys) => {
-                let (nonce, sealed) = rest.split_first_chunk().ok_or_else(damaged)?;
-                opened.extend_from_slice(sealed);
+                let (nonce, sealed) = rest.split_first_chunk_mut().ok_or_else(damaged)?;
                 keys.cipher
                     .open_in_place(
                         Nonce::assume_unique_for_key(*nonce),
                         Aad::from(covered),
-                        &mut opened,
+                        sealed,
                     )
                     .map_err(|_| damaged())?
             }
@@ -138,9 +142,7 @@ impl Seal {
             .ok()
             .flatten()
             .and_then(|size| usize::try_from(size).ok());
-        let size = size
-            .filter(|size| *size <= OBJECT_BYTES_MAX)
-            .ok_or_else(damaged)?;
+        let size = size.filter(|size| *size <= bytes_max).ok_or_else(damaged)?;
         zstd::bulk::decompress(packed, size)
             .map(Bytes::from)
             .map_err(|_| damaged())

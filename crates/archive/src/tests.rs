@@ -220,6 +220,39 @@ impl Shop {
 }
 
 #[tokio::test]
+async fn a_large_segment_is_loaded_only_when_its_reader_asks_for_it() {
+    use futures_util::TryStreamExt as _;
+
+    let mut shop = Shop::new(Some(KEY));
+    shop.put("a");
+    shop.catch_up().await;
+    let archive = Archive::open(&shop.url, &shop.variables).await.unwrap();
+    let mut segment = archive.segment(1).await.unwrap();
+    for number in 2..=5 {
+        // The first segment takes longest, so a read ahead would finish before it.
+        segment.frames = vec![0; if number == 2 { 48 << 20 } else { 9 << 20 }].into();
+        let (name, content) = (
+            crate::layout::segment_name(number),
+            prost::Message::encode_to_vec(&segment),
+        );
+        archive
+            .write(
+                &name,
+                Level::NEWEST,
+                content.into(),
+                object_store::PutMode::Overwrite,
+            )
+            .await
+            .unwrap();
+    }
+    let (before, mut segments) = (archive.traffic.totals().0, archive.segments(2..=5));
+    for number in 2..=5 {
+        assert_eq!(segments.try_next().await.unwrap().unwrap().number, number);
+        assert_eq!(archive.traffic.totals().0 - before, number - 1);
+    }
+}
+
+#[tokio::test]
 async fn every_moment_comes_back_as_it_was() {
     let (mut shop, mut moments) = (Shop::new(None), Vec::new());
     for n in 0..30 {

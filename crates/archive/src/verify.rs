@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use futures_util::{StreamExt as _, stream};
+use futures_util::StreamExt as _;
 
 use atoll_store::restore::Chunk;
 
 use crate::archive::{AT_ONCE, Archive};
 use crate::error::ArchiveError;
-use crate::layout::{self, LATEST, Latest, Point, Whole};
+use crate::layout::{self, LATEST, Latest, Point, Segment, Whole};
 
 /// Objects that are named; more are counted.
 const NAMED_MAX: usize = 20;
@@ -61,10 +61,8 @@ impl Archive {
             .await?
             .max(latest.as_ref().map_or(0, |latest| latest.last_segment));
         let mut wholes = BTreeSet::from([first]);
-        let mut segments = stream::iter(first.segment..=last)
-            .map(|number| self.segment(number))
-            .buffered(at_once)
-            .boxed();
+        let mut segments =
+            self.read_ahead::<Segment>((first.segment..=last).map(layout::segment_name), at_once);
         while let Some(segment) = segments.next().await {
             wholes.extend(faults.note(segment)?.map(|segment| segment.whole));
         }
@@ -84,10 +82,7 @@ impl Archive {
                 .unwrap_or_default();
             names.extend(chunks.iter().map(|digest| layout::chunk_name(digest)));
         }
-        let mut chunks = stream::iter(names)
-            .map(|name| async move { self.read::<Chunk>(&name).await })
-            .buffered(at_once)
-            .boxed();
+        let mut chunks = self.read_ahead::<Chunk>(names.into_iter(), at_once);
         while let Some(chunk) = chunks.next().await {
             faults.note(chunk)?;
         }

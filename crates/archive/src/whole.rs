@@ -19,6 +19,7 @@ use crate::archive::{AT_ONCE, Archive};
 use crate::coverage::Round;
 use crate::error::{ArchiveError, aside, unless_damaged};
 use crate::layout::{self, Segment, Whole, WholeId};
+use crate::seal::OBJECT_BYTES_MAX;
 use crate::write::Writer;
 
 /// Fewer entries than this are never worth a whole copy.
@@ -194,7 +195,7 @@ async fn write_chunks(
     });
     let written = cut.map_ok(|(digest, content)| async move {
         let (name, bytes) = (layout::chunk_name(&digest), content.len() as u64);
-        if unless_damaged(archive.content(&name).await)?.is_none() {
+        if unless_damaged(archive.content(&name, OBJECT_BYTES_MAX).await)?.is_none() {
             archive
                 .write(&name, level, content, PutMode::Overwrite)
                 .await?;
