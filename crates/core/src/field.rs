@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
+use serde_json::value::RawValue;
 
 use crate::collection::CollectionSpec;
 use crate::constraint::Constraint;
@@ -179,9 +180,12 @@ impl Field {
     fn values(&self, version: &Version) -> Vec<Scalar> {
         match &version.content {
             Content::Value(value) if self.has_elements => {
-                let elements = serde_json::from_slice::<Vec<Json>>(&value.data);
-                let elements = elements.unwrap_or_default().into_iter();
-                elements.filter_map(Scalar::new).collect()
+                let elements = serde_json::from_slice::<Vec<&RawValue>>(&value.data);
+                let elements = elements.unwrap_or_default().into_iter().map(RawValue::get);
+                let scalars = elements.filter(|text| !text.starts_with('{'));
+                scalars
+                    .filter_map(|text| Scalar::parse(text.as_bytes()))
+                    .collect()
             }
             _ => Vec::from_iter(scalar(version)),
         }
@@ -319,7 +323,7 @@ pub fn lacking<'a, S: ReadState>(
     let mut lacking = Vec::new();
     for field in lens.spec.rules.fields.iter().filter(|one| one.is_required) {
         let slots = way_to(state, &root.at(field.path.clone()))?;
-        let is_null = |v: &Version| scalar(v).is_some_and(|value| value.json().is_null());
+        let is_null = |v: &Version| matches!(&v.content, Content::Value(value) if value.data.trim_ascii() == b"null");
         if view::shows_object(lens, &slots[0].1)
             && winner(lens, &slots, &field.path).is_none_or(is_null)
         {

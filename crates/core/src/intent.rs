@@ -183,14 +183,14 @@ impl Action {
             }
         }
         let Action::Patch(text) = self else { return 0 };
-        serde_json::from_slice::<Json>(text).map_or(0, |json| nulls(&json))
+        crate::depth::parse::<Json>(text).map_or(0, |json| nulls(&json))
     }
 
     /// Only the removals of a Set or Map operation. `is_wanted` filters a list of elements or of whole fields.
     #[must_use]
     pub fn removals(&self, is_wanted: impl FnMut(&Json) -> bool) -> Option<Action> {
         let Action::Ops(text) = self else { return None };
-        let mut operations: Json = serde_json::from_slice(text).ok()?;
+        let mut operations: Json = crate::depth::parse(text).ok()?;
         let mut removals: Json = operations.get_mut("remove")?.take();
         if let Json::Array(names) = &mut removals {
             names.retain(is_wanted);

@@ -43,9 +43,31 @@ impl Entry {
             }
         }
         Some(match said? {
-            Content::Object => Content::Value(Value::json(Json::Object(fields).to_string())),
+            Content::Object => {
+                let mut text = String::new();
+                render(&Json::Object(fields), &mut text);
+                Content::Value(Value::json(text))
+            }
             other => other,
         })
+    }
+}
+
+/// Writes the result of [`add`], in which an array has its own text as its only element.
+fn render(json: &Json, text: &mut String) {
+    match json {
+        Json::Array(wrapped) => text.extend(wrapped.iter().filter_map(Json::as_str)),
+        Json::Object(fields) => {
+            text.push('{');
+            for (position, (name, value)) in fields.iter().enumerate() {
+                text.push_str(if position == 0 { "" } else { "," });
+                text.push_str(&Json::from(name.as_str()).to_string());
+                text.push(':');
+                render(value, text);
+            }
+            text.push('}');
+        }
+        scalar => text.push_str(&scalar.to_string()),
     }
 }
 
@@ -57,6 +79,10 @@ fn add(mut object: &mut Map<String, Json>, path: &[u8], content: &Content) {
     let said = match content {
         Content::Tombstone => return,
         Content::Object => json!({}),
+        // A parsed array can take 90 times the memory of its text, which `render` copies instead.
+        Content::Value(value) if value.data.starts_with(b"[") => {
+            json!([String::from_utf8_lossy(&value.data)])
+        }
         Content::Value(value) => serde_json::from_slice(&value.data).unwrap_or_default(),
     };
     let Some(mut name) = names.next() else {
@@ -70,4 +96,31 @@ fn add(mut object: &mut Map<String, Json>, path: &[u8], content: &Content) {
         (object, name) = (inner, below);
     }
     object.entry(name).or_insert(said);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_object_keeps_its_arrays_as_text() {
+        let (mut fields, mut text) = (Map::new(), String::new());
+        for (names, value) in [
+            (&["z", "\""][..], r#"[[0],"a"]"#),
+            (&["z", "b"], "[]"),
+            (&["a"], r#""[""#),
+        ] {
+            let path = names
+                .iter()
+                .fold(Path::root(), |path, name| path.child(name.as_bytes()));
+            add(
+                &mut fields,
+                path.as_bytes(),
+                &Content::Value(Value::json(value.to_owned())),
+            );
+        }
+        assert!(fields["z"]["\""][0].is_string());
+        render(&Json::Object(fields), &mut text);
+        assert_eq!(text, r#"{"z":{"\"":[[0],"a"],"b":[]},"a":"["}"#);
+    }
 }

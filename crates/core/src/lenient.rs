@@ -6,8 +6,8 @@ use serde_json::Value as Json;
 /// Reads half a pair as U+FFFD, and such a number as the greatest double. `None` if it is no JSON, or is nested 128 levels deep.
 #[must_use]
 pub fn parse(text: &[u8]) -> Option<Json> {
-    serde_json::from_slice(text)
-        .or_else(|_| serde_json::from_slice(&repaired(text)))
+    crate::depth::parse(text)
+        .or_else(|_| crate::depth::parse(&repaired(text)))
         .ok()
 }
 

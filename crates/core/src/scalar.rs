@@ -51,7 +51,11 @@ impl Scalar {
     /// From JSON text.
     #[must_use]
     pub fn parse(text: &[u8]) -> Option<Scalar> {
-        Scalar::new(serde_json::from_slice(text).ok()?)
+        // A parsed array can take 90 times the memory of its text.
+        if text.starts_with(b"[") {
+            return None;
+        }
+        Scalar::new(crate::depth::parse(text).ok()?)
     }
 
     /// One segment of a path, so no value's bytes begin with another's.

@@ -211,8 +211,8 @@ impl Parts<'_> {
         let (signed, signature) = token.rsplit_once('.')?;
         let (header, claims) = signed.split_once('.')?;
         Some(Parts {
-            header: serde_json::from_slice(&BASE64.decode(header).ok()?).ok()?,
-            claims: serde_json::from_slice(&BASE64.decode(claims).ok()?).ok()?,
+            header: atoll_core::depth::parse(&BASE64.decode(header).ok()?).ok()?,
+            claims: atoll_core::depth::parse(&BASE64.decode(claims).ok()?).ok()?,
             signed,
             signature: BASE64.decode(signature).ok()?,
         })

@@ -122,7 +122,9 @@ fn as_oversized(part: &str, data_type: DataType) -> Option<String> {
 /// JSON can take six bytes for each byte of a binary value.
 fn in_base64(part: &str) -> Option<String> {
     let encode = |text: &str| Some(STANDARD.encode(mixed_names::bytes(text)));
-    Some(mixed_names::convert(serde_json::from_str(part).ok()?, &encode)?.to_string())
+    Some(
+        mixed_names::convert(atoll_core::depth::parse(part.as_bytes()).ok()?, &encode)?.to_string(),
+    )
 }
 
 /// Distributes values among JSON objects of bounded size.

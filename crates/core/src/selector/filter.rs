@@ -37,7 +37,7 @@ impl Filter {
                 "the selector is longer than {TEXT_BYTES_MAX} bytes"
             )));
         }
-        let json: Json = serde_json::from_slice(text).map_err(invalid)?;
+        let json: Json = crate::depth::parse(text).map_err(invalid)?;
         let (mut selector, conditions) =
             Selector::parse_counting(&json, dialect).map_err(invalid)?;
         mark_scalars(&mut selector, spec);

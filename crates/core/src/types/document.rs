@@ -62,7 +62,7 @@ impl Rules for Document {
             )),
             Action::Put(value) => parse_fields(&value.data).map(Change::Put),
             Action::Patch(text) => parse_fields(text).map(Change::Patch),
-            Action::Ops(text) => match serde_json::from_slice::<Json>(text) {
+            Action::Ops(text) => match crate::depth::parse::<Json>(text) {
                 Ok(ops) if ops == json!({"restore": true}) => Ok(Change::Restore),
                 Ok(ops) if ops == json!({"purge": true}) => Ok(Change::Purge),
                 Ok(Json::Object(mut ops)) => {

@@ -63,7 +63,7 @@ pub(super) fn mismatch(action: &Action, data_type: DataType, instead: &str) -> R
 /// # Errors
 /// `InvalidValue` when it is not JSON, `TypeMismatch` when it is something else.
 pub(super) fn parse_object(text: &[u8]) -> Result<Fields, Rejection> {
-    match serde_json::from_slice(text) {
+    match crate::depth::parse(text) {
         Ok(Json::Object(fields)) => Ok(fields),
         Ok(_) => Err(Rejection::TypeMismatch("expected a JSON object".into())),
         Err(e) => Err(Rejection::InvalidValue(format!(

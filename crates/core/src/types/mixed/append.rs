@@ -31,7 +31,7 @@ pub(in crate::types) struct Append {
 /// `None` for any other patch.
 pub(super) fn parse(text: &[u8]) -> Option<Result<Append, Rejection>> {
     const SHAPE: &str = r#"expected {"append": VALUE} with a value as in PUT, optionally "base64": true, and for a list a "part" number below 1000000"#;
-    let mut patch: Json = serde_json::from_slice(text).ok()?;
+    let mut patch: Json = crate::depth::parse(text).ok()?;
     let value = patch.as_object_mut()?.remove("append")?;
     Some(read(value, &patch).ok_or_else(|| Rejection::InvalidValue(SHAPE.into())))
 }

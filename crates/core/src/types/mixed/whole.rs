@@ -63,7 +63,7 @@ impl Whole {
 
     pub(super) fn parse(text: &[u8]) -> Result<Whole, Rejection> {
         const SHAPES: &str = r#"a Mixed key is one of {"string": "a"}, {"hash": {"a": "b"}}, {"set": ["a"]}, {"zset": {"a": 1.5}} and {"list": ["a"]}, with at least one element, and none over 8 MiB; or {"stream": {"entries": [{"id": "1-0", "fields": ["a", "b"]}], "lastId": "1-0"}}"#;
-        let whole = serde_json::from_slice(text)
+        let whole = crate::depth::parse(text)
             .ok()
             .and_then(|json| Whole::read(&json));
         whole.ok_or_else(|| Rejection::InvalidValue(SHAPES.into()))

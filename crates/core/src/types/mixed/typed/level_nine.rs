@@ -70,7 +70,7 @@ impl Rendered {
     }
 
     fn parse(&mut self, kind: Kind, value: Value) {
-        match serde_json::from_slice::<Json>(&value.data) {
+        match crate::depth::parse::<Json>(&value.data) {
             Ok(Json::Array(members)) => {
                 for member in members {
                     self.insert(kind, shown(&member), Bytes::new());

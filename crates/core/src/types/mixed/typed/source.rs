@@ -162,7 +162,7 @@ impl<'a> Source<'a> {
 
 /// JSON text as a client gets it. Strings lose their quotes.
 pub(super) fn shown(text: &str) -> Bytes {
-    match serde_json::from_str::<Json>(text) {
+    match crate::depth::parse::<Json>(text.as_bytes()) {
         Ok(Json::String(string)) => names::bytes(&string),
         Ok(other) => Bytes::from(other.to_string()),
         Err(_) => Bytes::copy_from_slice(text.as_bytes()),

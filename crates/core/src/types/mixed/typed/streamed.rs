@@ -318,6 +318,7 @@ fn written_spelling(source: &Source<'_>, name: &[u8]) -> String {
 fn bare_spelling<'n>(source: &Source<'_>, name: &'n [u8]) -> Option<&'n str> {
     let text: &str = str::from_utf8(name).ok()?;
     let is_usual: bool = !is_map(source)
+        && name.len() <= crate::path::PATH_BYTES_MAX
         && *name.first()? > b'"'
         && shown(text)[..] == *name
         && respelled(text, source.lens().level).is_none();
