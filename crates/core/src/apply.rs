@@ -6,9 +6,11 @@
 mod bulk;
 mod clearing;
 mod deferral;
+mod recreation;
 
 pub use self::clearing::Clearing;
 pub use self::deferral::Deferral;
+pub use self::recreation::ClearedObjects;
 use crate::conflict::{self, Seen};
 use crate::content::{Class, Content};
 use crate::counter::{Discount, Floor, Fraction, Position};

@@ -83,8 +83,11 @@ pub fn record<S: WriteState>(
             Agreement::Never => unseen_history(state, at, slot, end, origin, unseen_from)?,
             Agreement::IfEqual => comparison.unequal_history(state, at, slot, end, unseen_from)?,
         };
-        let passed_over = passed_over_history(state, at, slot, end, seen)?.into_iter();
-        found.extend(passed_over.filter(|past| !comparison.agrees_with_past(past)));
+        // A draft can pass over only what its own entry has replaced with another context. `Entry::settle` then discards the draft.
+        if !state.extends_draft(version.dot) {
+            let passed_over = passed_over_history(state, at, slot, end, seen)?.into_iter();
+            found.extend(passed_over.filter(|past| !comparison.agrees_with_past(past)));
+        }
         for mut past in found {
             let before = past.conflict.clone();
             fresh += encounter(state, Side::of_superseded(&past), &mut past.conflict)?;

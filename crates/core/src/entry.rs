@@ -6,6 +6,7 @@
 mod indexed;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 use std::sync::Arc;
 
 pub use self::indexed::{FoundWrite, IndexedEntry, Scope};
@@ -387,9 +388,13 @@ impl Entry {
                     continue;
                 };
                 if clear {
-                    let is_below =
-                        |p: &Path| *p != path && p.as_bytes().starts_with(path.as_bytes());
-                    gone.extend(kept.extract_if(.., |p, _| is_below(p)).map(|(_, at)| at));
+                    let later = (Bound::Excluded(&path), Bound::Unbounded);
+                    while let Some((below, _)) = kept.range::<Path, _>(later).next()
+                        && below.as_bytes().starts_with(path.as_bytes())
+                    {
+                        let below: Path = below.clone();
+                        gone.extend(kept.remove(&below));
+                    }
                 }
                 match kept.get(&path) {
                     None => {

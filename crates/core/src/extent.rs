@@ -65,10 +65,11 @@ pub struct Extent {
 }
 
 impl Extent {
-    /// For a dry run, which also limits the memory of removals that stay decoded.
+    /// For a dry run, which also limits the memory of removals that stay decoded. The caller already holds `held_bytes` of the allowance.
     #[must_use]
-    pub fn within(allowance: Allowance) -> Extent {
+    pub fn within(allowance: Allowance, held_bytes: usize) -> Extent {
         Extent {
+            decoded_bytes: Cell::new(held_bytes),
             allowance,
             ..Extent::default()
         }
@@ -85,17 +86,19 @@ impl Extent {
 
     /// A separate count for the removals of one operation or field. The memory that `self` holds still counts.
     pub(crate) fn for_removals(&self) -> Extent {
-        Extent {
-            decoded_bytes: self.decoded_bytes.clone(),
-            ..Extent::within(self.allowance)
-        }
+        Extent::within(self.allowance, self.decoded_bytes.get())
     }
 
     /// Counts removals that take `bytes` in the entry.
     pub(crate) fn add_removals(&self, count: usize, bytes: usize) -> Result<(), Rejection> {
         // Apply holds the removals even if it then rejects the entry.
-        self.hold(count * DECODED_REMOVAL_BYTES + 2 * bytes)?;
+        self.hold_removals(count, bytes)?;
         self.add(bytes)
+    }
+
+    /// Counts only the memory of such removals.
+    fn hold_removals(&self, count: usize, bytes: usize) -> Result<(), Rejection> {
+        self.hold(count * DECODED_REMOVAL_BYTES + 2 * bytes)
     }
 
     /// Counts memory that lasts until the operation is complete.
@@ -269,7 +272,7 @@ mod tests {
 
     #[test]
     fn removals_beyond_an_entry_still_need_memory() {
-        let add = |mib| Extent::within(Allowance(mib)).add_removals(1, ENTRY_BYTES_MAX + 1);
+        let add = |mib| Extent::within(Allowance(mib), 0).add_removals(1, ENTRY_BYTES_MAX + 1);
         assert!(matches!(add(1), Err(Rejection::NeedsMemory(_))));
         assert!(matches!(add(200), Err(Rejection::TooLarge(_))));
     }

@@ -93,6 +93,10 @@ impl Level {
     pub const DATABASE_ADMINS: Level = Level::TENTH;
     /// One write drops all elements of a large set or list, and a large expired key is removed in parts.
     pub const BULK_DELETES: Level = Level::TENTH;
+    /// A Map operation reads a set field only up to its first element, and removes a field once, however often it names the field.
+    pub const SHORT_MAP_READS: Level = Level::TENTH;
+    /// The draft of a batch does not read history or cleared fields again for each operation.
+    pub const SHORT_DRAFTS: Level = Level::TENTH;
     /// A PATCH can append to a Mixed key.
     pub const MIXED_APPENDS: Level = Level::TENTH;
     /// Documents have the operation `merge`.

@@ -326,10 +326,10 @@ fn has_unmarked_data<S: ReadState>(
     if data_type.is_one_slot() || !data_type.has_expiry_marks() {
         return Ok(root.counter.is_live());
     }
-    let is_live = |slot: &Slot| slot.has_live_sibling() || slot.counter.is_live();
+    let mut is_live = |slot: &Slot| slot.has_live_sibling() || slot.counter.is_live();
     keyed
         .state
-        .any_below(&keyed.root, &is_live)
+        .search_below(&keyed.root, &mut is_live)
         .map_err(Failure::State)
 }
 

@@ -172,6 +172,20 @@ pub trait ReadState {
         Ok(found)
     }
 
+    /// Like [`ReadState::any_below`], but meets no slot after the first match, not even a corrupt one. `test` must not read the state.
+    ///
+    /// # Errors
+    /// When the storage fails.
+    fn search_below(
+        &self,
+        at: &SlotName,
+        test: &mut dyn FnMut(&Slot) -> bool,
+    ) -> Result<bool, Self::Error> {
+        let mut found = false;
+        self.each_below(at, &mut |_, slot| found = found || test(&slot))?;
+        Ok(found)
+    }
+
     /// Superseded versions of one slot, with the class and origin of `end` and a sequence in `seqs` (from, to inclusive; never
     /// an empty range), ascending or descending, until `visit` answers `false`.
     ///
@@ -219,6 +233,11 @@ pub type Remove<'a> = dyn Fn(usize, &mut Slot) -> Option<Vec<Superseded>> + 'a;
 pub trait WriteState: ReadState {
     /// Counts work towards [`COMMAND_WORK_MAX`](crate::extent::COMMAND_WORK_MAX). The sum must not depend on pages or bulk inserts.
     fn spend(&self, _work: usize) {}
+
+    /// Whether the current operation extends the draft of this entry, which depends on every applied entry.
+    fn extends_draft(&self, _dot: Dot) -> bool {
+        false
+    }
 
     /// Lets the store move its changes out of memory. A root slot or ledger row must be read again before it is written.
     ///

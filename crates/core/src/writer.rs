@@ -114,6 +114,25 @@ impl<S: ReadState> Keyed<'_, S> {
         Ok(found)
     }
 
+    /// Like [`Keyed::any_below`], but reads and counts only the slots up to the first match.
+    pub(crate) fn search_below(
+        &self,
+        path: &Path,
+        test: impl Fn(&Slot) -> bool,
+    ) -> Result<bool, Failure<S::Error>> {
+        let mut count: usize = 0;
+        let found: bool = self
+            .state
+            .search_below(&self.name(path), &mut |slot| {
+                count += 1;
+                self.extent.load(slot);
+                test(slot)
+            })
+            .map_err(Failure::State)?;
+        self.extent.read(count)?;
+        Ok(found)
+    }
+
     /// Visits the slots below a path, and counts them as work. A key may not fit into memory, so nothing returns them all.
     pub(crate) fn each_below(
         &self,

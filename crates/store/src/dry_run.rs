@@ -192,11 +192,13 @@ fn check_operations(
         let Some(lens) = lens_to_check(catalog, intent) else {
             continue;
         };
+        allowance.check_parsing(lens.spec.data_type, &intent.action)?;
         let is_expired: bool = expired.contains(&root);
         let key: &mut KeyWrites = keys.entry(root).or_default();
         key.operations += 1;
+        let held_bytes: usize = HASH_BYTES * hashes;
         hashes -= key.hashes();
-        let (is_repeat, extent) = (key.operations > 1, Extent::within(allowance));
+        let (is_repeat, extent) = (key.operations > 1, Extent::within(allowance, held_bytes));
         let is_first_replacement: bool = matches!(intent.action, Action::Put(_) | Action::Delete)
             && !std::mem::replace(&mut key.is_replaced, true);
         let is_counted: bool = !is_repeat || is_first_replacement;
@@ -211,7 +213,7 @@ fn check_operations(
             key.others += intent.action.null_fields();
             let known_names: usize = key.removed_names.len();
             if let Some(removals) = key.new_removals(intent) {
-                let removed: Extent = Extent::within(allowance);
+                let removed: Extent = Extent::within(allowance, held_bytes);
                 match expand(tx, lens, &removals, entry, &removed) {
                     Ok(operation) => key.add_removals(&operation),
                     failed @ Err(_) => memory_error(failed)?,

@@ -604,7 +604,7 @@ fn next_slots(
         let before = slots.len();
         slots.insert(at.clone());
         slots.extend(at.path.above().into_iter().map(|path| at.at(path)));
-        (slots.len() - before) * size_of::<SlotName>()
+        (slots.len() - before) * std::mem::size_of::<SlotName>()
     };
     let mut bytes = add(current);
     while bytes < LOOKAHEAD_BYTES {

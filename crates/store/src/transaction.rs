@@ -27,6 +27,7 @@ mod parked;
 mod prune;
 mod read_ahead;
 mod records;
+mod rescans;
 mod resolution;
 mod resolved;
 mod scratch;
@@ -43,7 +44,7 @@ use bytes::Bytes;
 
 use std::sync::Arc;
 
-use atoll_core::apply::EntryWrite;
+use atoll_core::apply::{ClearedObjects, EntryWrite};
 use atoll_core::content::Content;
 use atoll_core::drops::Drops;
 use atoll_core::entry::Scope;
@@ -55,7 +56,7 @@ use atoll_core::state::{
     BULK_DELETES_MIN, ConflictId, LedgerRow, ReadState, Remove, SlotName, SlotPage, WriteState,
 };
 use atoll_core::types::mixed::hidden_increments;
-use atoll_core::{Dot, Entry, Path, Slot, Timestamp, Version, VersionVector};
+use atoll_core::{Dot, Entry, Level, Path, Slot, Timestamp, Version, VersionVector};
 
 pub(crate) use self::below::PAGE_BYTES;
 pub(crate) use self::deferred::DEFERRED_DELETES_MIN;
@@ -96,6 +97,8 @@ pub(crate) struct Transaction<'a> {
     pub(crate) drops: Arc<Drops>,
     /// The entries before the current one. `None` while the region drafts an entry, which depends on them all.
     pub(crate) applied: Option<VersionVector>,
+    /// The entry of which a further operation is being drafted. From level 10.
+    extended_draft: Option<Dot>,
     pub(crate) bulk_deletes_min: usize,
     pub(crate) deferred_deletes_min: usize,
     /// `false` spares each write the lookup of deferred deletes.
@@ -160,6 +163,7 @@ impl<'a> Transaction<'a> {
             first_arrival: None,
             drops: Arc::default(),
             applied: None,
+            extended_draft: None,
             bulk_deletes_min: BULK_DELETES_MIN,
             deferred_deletes_min: usize::MAX,
             may_have_deferred: true,
@@ -230,6 +234,23 @@ impl<'a> Transaction<'a> {
         self.mixed.clear();
         self.values.fresh.clear();
         self.replaced.clear();
+    }
+
+    /// Applies the next operation of a draft. `cleared` lasts as long as the draft.
+    pub(crate) fn draft(
+        &mut self,
+        write: EntryWrite<'_>,
+        cleared: &mut ClearedObjects,
+        index: &mut u32,
+    ) -> Result<(), StoreError> {
+        let entry: &Entry = write.entry;
+        if entry.level < Level::SHORT_DRAFTS || entry.operations.is_empty() {
+            return write.apply(self, index).map(drop);
+        }
+        self.extended_draft = Some(entry.dot);
+        let applied: Result<(), StoreError> = cleared.apply(self, write, index);
+        self.extended_draft = None;
+        applied
     }
 
     /// Takes back everything since [`Transaction::begin`].
@@ -464,9 +485,7 @@ impl<'a> Transaction<'a> {
 
     /// [`Entry::said`] of the entry of a dot.
     pub(crate) fn said(&self, at: &SlotName, dot: Dot) -> Result<Option<Content>, StoreError> {
-        let said = self.read_entry(dot, Scope::SlotAndBelow(at), |entry| {
-            Entry::said_among(entry.operations_on(at), at)
-        })?;
+        let said = self.read_entry(dot, Scope::SlotAndBelow(at), |entry| entry.said(at))?;
         Ok(said.flatten())
     }
 
@@ -522,6 +541,14 @@ impl ReadState for Transaction<'_> {
         Ok(self.read_below(at, None, usize::MAX)?.slots)
     }
 
+    fn search_below(
+        &self,
+        at: &SlotName,
+        test: &mut dyn FnMut(&Slot) -> bool,
+    ) -> Result<bool, StoreError> {
+        self.read_until(at, test)
+    }
+
     fn next_below(&self, at: &SlotName, after: &Path) -> Result<SlotPage, StoreError> {
         self.read_below(at, Some(after), 1)
     }
@@ -551,9 +578,7 @@ impl ReadState for Transaction<'_> {
 
     fn context_of(&self, at: &SlotName, dot: Dot) -> Result<Option<VersionVector>, StoreError> {
         let context = self.read_entry(dot, Scope::SlotAndAbove(at), |entry| {
-            entry
-                .context_among(entry.operations_on(at), &at.path)
-                .cloned()
+            entry.context_at(at).cloned()
         })?;
         Ok(context.flatten())
     }
@@ -574,6 +599,10 @@ impl ReadState for Transaction<'_> {
 impl WriteState for Transaction<'_> {
     fn spend(&self, work: usize) {
         self.spent.set(self.spent.get().saturating_add(work));
+    }
+
+    fn extends_draft(&self, dot: Dot) -> bool {
+        self.extended_draft == Some(dot)
     }
 
     fn release_memory(&mut self) -> Result<(), StoreError> {

@@ -170,7 +170,7 @@ impl EntryWrite<'_> {
         Ok(())
     }
 
-    fn clear_slot<S: WriteState>(
+    pub(super) fn clear_slot<S: WriteState>(
         &self,
         state: &mut S,
         at: &SlotName,

@@ -65,7 +65,9 @@ impl Removals {
         start: usize,
         total: &Extent,
     ) -> Result<(), Rejection> {
-        let start = start.max(PARTS_MAX).min(writes.len());
+        let kept: &[SlotWrite] = &writes[start..start.max(PARTS_MAX).min(writes.len())];
+        total.hold_removals(kept.len(), kept.iter().map(removal_bytes).sum())?;
+        let start: usize = start + kept.len();
         let bytes: usize = writes[start..].iter().map(removal_bytes).sum();
         total.add_removals(writes.len() - start, bytes)?;
         if self.decoded_bytes_max.is_some() {

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use serde_json::{Number, Value as Json};
 
 use crate::level::Level;
-use crate::path::read_segment;
+use crate::path::{PATH_BYTES_MAX, read_segment};
 use crate::slot::Slot;
 
 /// Most spellings of one element that a remove looks for.
@@ -27,24 +27,43 @@ pub(super) fn text(element: &Json, level: Level) -> String {
 /// The texts under which it may be stored. Of an element with many whole numbers: as it is given, and [`text`].
 pub(super) fn spellings(element: &Json, level: Level) -> BTreeSet<String> {
     let mut count = 1_usize;
-    let mut all = BTreeSet::from([spelled(element, &mut |number| {
-        count = count.saturating_mul(number_spellings(number).len());
+    let given: String = spelled(element, &mut |number| {
+        if count <= SPELLINGS_MAX {
+            count *= number_spellings(number).len();
+        }
         number.to_string()
-    })]);
+    });
     if level == Level::FIRST || count == 1 {
-        return all;
+        return BTreeSet::from([given]);
     }
-    all.extend(
-        (0..if count > SPELLINGS_MAX { 1 } else { count }).map(|mut choices| {
-            spelled(element, &mut |number| {
-                let mut spellings = number_spellings(number);
-                let choice = choices % spellings.len();
-                choices /= spellings.len();
-                spellings.swap_remove(choice)
-            })
-        }),
+    // The few numbers that have several spellings cannot shorten a text from twice the limit to a path that can be stored.
+    if count > SPELLINGS_MAX || given.len() > 2 * PATH_BYTES_MAX {
+        return BTreeSet::from([given, text(element, level)]);
+    }
+    // JSON escapes NUL, which can therefore mark the numbers.
+    let mut numbers = Vec::<Vec<String>>::new();
+    let template: String = spelled(
+        element,
+        &mut |number| match &mut number_spellings(number)[..] {
+            [only] => std::mem::take(only),
+            several => {
+                numbers.push(several.to_vec());
+                "\0".to_owned()
+            }
+        },
     );
-    all
+    let fill = |mut choices: usize| {
+        let (mut filled, mut numbers) = (String::with_capacity(given.len()), numbers.iter());
+        for part in template.split('\0') {
+            filled.push_str(part);
+            if let Some(spellings) = numbers.next() {
+                filled.push_str(&spellings[choices % spellings.len()]);
+                choices /= spellings.len();
+            }
+        }
+        filled
+    };
+    (0..count).map(fill).chain([given.clone()]).collect()
 }
 
 /// That of [`text`] comes first.
@@ -145,5 +164,27 @@ impl ElementOrder {
         self.0
             .cmp(&other.0)
             .then_with(|| self.1.total_cmp(&other.1))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn spellings_combine_those_of_all_whole_numbers() {
+        let expected = ["0", "0.0", "-0.0"].into_iter().flat_map(|zero| {
+            ["7", "7.0"].map(|seven| format!(r#"[{zero},"\u0000",1.5,{{"a":{seven}}}]"#))
+        });
+        let element = json!([0, "\0", 1.5, {"a": 7.0}]);
+        assert_eq!(spellings(&element, Level::NEWEST), expected.collect());
+    }
+
+    #[test]
+    fn an_element_that_cannot_be_stored_is_not_copied_for_each_spelling() {
+        let count = |bytes| spellings(&json!([0, 0, 0, 0, "x".repeat(bytes)]), Level::NEWEST).len();
+        assert_eq!((count(PATH_BYTES_MAX), count(1 << 20)), (81, 1));
     }
 }

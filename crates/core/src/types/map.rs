@@ -4,7 +4,7 @@
 //! below). A field has one kind as long as regions agree; when two regions make one field two kinds at
 //! once, readers see the register before the set before the counter, and the other stays until removed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value as Json;
 
@@ -140,18 +140,22 @@ pub(super) fn place(field: &str, kind: FieldKind) -> Path {
 /// Applies changes by field: removals first.
 fn change<S: ReadState>(keyed: &Keyed<'_, S>, ops: &MapOps) -> Writes<S> {
     let mut writes = Vec::new();
-    let is_put = |field: &String| ops.put.iter().any(|(put, _)| put == field);
+    let put: BTreeSet<&String> = ops.put.iter().map(|(field, _)| field).collect();
+    let mut removed = BTreeSet::<&String>::new();
     let (mut removals, total) = (
         Removals::new(keyed.entry.level, keyed.state.bulk_deletes_min()),
         keyed.extent.for_removals(),
     );
     for field in &ops.remove {
+        if !removed.insert(field) && keyed.entry.level >= Level::SHORT_MAP_READS {
+            continue;
+        }
         let start = writes.len();
-        remove(keyed, field, is_put(field), &mut writes, &total)?;
+        remove(keyed, field, put.contains(field), &mut writes, &total)?;
         removals.take_excess(&mut writes, start, &total)?;
     }
     keyed.removals.set(removals);
-    let stays = |field: &String| !ops.remove.contains(field);
+    let stays = |field: &String| !removed.contains(field);
     for (field, value) in &ops.put {
         expect(keyed, field, FieldKind::Register, stays(field))?;
         let path = place(field, FieldKind::Register);
@@ -278,11 +282,10 @@ fn expect<S: ReadState>(
         let live = match kind {
             FieldKind::Register => keyed.slot(&path)?.has_live_sibling(),
             FieldKind::Counter => keyed.slot(&path)?.counter.is_live(),
-            FieldKind::Set => {
-                let mut live = false;
-                keyed.each_below(&path, &mut |_, slot| live |= slot.has_live_sibling())?;
-                live
+            FieldKind::Set if keyed.entry.level >= Level::SHORT_MAP_READS => {
+                keyed.search_below(&path, Slot::has_live_sibling)?
             }
+            FieldKind::Set => keyed.any_below(&path, Slot::has_live_sibling)?,
         };
         if live && kind == wanted {
             return Ok(());
@@ -365,9 +368,11 @@ fn check_one_kind(ops: &MapOps) -> Result<(), Rejection> {
             )));
         }
     }
+    let added: BTreeMap<&str, &[Json]> = (ops.add.iter())
+        .map(|(field, elements)| (field.as_str(), elements.as_slice()))
+        .collect();
     for (field, removed) in &ops.remove_from {
-        let added = ops.add.iter().find(|(name, _)| name == field);
-        if let Some((_, added)) = added {
+        if let Some(added) = added.get(field.as_str()) {
             set::check_disjoint(added, removed)?;
         }
     }

@@ -14,7 +14,7 @@ use super::written::{self, Written};
 use crate::collection::DataType;
 use crate::content::Value;
 use crate::entry::SlotWrite;
-use crate::extent::Extent;
+use crate::extent::{Extent, READ_WORK};
 use crate::intent::Action;
 use crate::level::Level;
 use crate::path::Path;
@@ -110,6 +110,7 @@ pub(super) fn change<S: ReadState>(
     let level = keyed.lens.level;
     for text in remove.iter().flat_map(|e| element::spellings(e, level)) {
         let path = path.child(text.as_bytes());
+        keyed.extent.spend(READ_WORK);
         if keyed.sees_live(&keyed.slot(&path)?) {
             writes.push(SlotWrite::Drop { path });
         }

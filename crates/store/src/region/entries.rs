@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 use bytes::Bytes;
 
 use atoll_core::abridged::RepeatedKeys;
-use atoll_core::apply::{self, Effects, EntryWrite};
+use atoll_core::apply::{self, ClearedObjects, Effects, EntryWrite};
 use std::sync::Arc;
 
 use atoll_core::counter::gc;
@@ -168,7 +168,7 @@ impl Work<'_> {
             is_abridged |= self.tx.abridge_key(root).map_err(Failure::State)?;
         }
         entry.operations.reserve_exact(intents.len());
-        let (mut index, extent) = (0, Extent::default());
+        let (mut drafted, extent) = ((ClearedObjects::default(), 0_u32), Extent::default());
         let named = (request.idempotency.as_ref()).map(atoll_core::IdempotencyKey::bytes);
         for (place, intent) in intents.iter().enumerate() {
             let from = request.merged.partition_point(|one| one.intent < place);
@@ -178,8 +178,15 @@ impl Work<'_> {
                 merged: &request.merged[from..to],
                 request: named.as_deref(),
             };
-            let originated =
-                self.originate(origin, request, intent, place, &mut index, &extent, output);
+            let originated = self.originate(
+                origin,
+                request,
+                intent,
+                place,
+                &mut drafted,
+                &extent,
+                output,
+            );
             self.spend(extent.take_work());
             let mut operation = originated.map_err(|failure| failure.of(place, intents.len()))?;
             if repeated.contains(&operation) {
@@ -281,7 +288,7 @@ impl Work<'_> {
         request: &Request,
         intent: &Intent,
         place: usize,
-        index: &mut u32,
+        (cleared, index): &mut (ClearedObjects, u32),
         extent: &Extent,
         output: &mut Output,
     ) -> Result<Operation, Failure<StoreError>> {
@@ -293,6 +300,12 @@ impl Work<'_> {
         self.tx
             .finish_delete(&intent.collection, &intent.key)
             .map_err(Failure::State)?;
+        self.tx.spill_if_sparse().map_err(Failure::State)?;
+        if entry.level >= Level::ALLOWANCES {
+            request
+                .allowance
+                .check_parsing(lens.spec.data_type, &intent.action)?;
+        }
         let mut operation = self.expand(lens, entry, request, intent, place, extent, output)?;
         if self.drafts_as.is_some() && entry.level >= Level::COUNTER_GC {
             gc::restart_sums(&self.tx, entry.dot, &mut operation).map_err(Failure::State)?;
@@ -318,12 +331,16 @@ impl Work<'_> {
             operation: &operation,
         };
         if !lens.spec.rules.fields.iter().any(|field| field.is_required) {
-            write.apply(&mut self.tx, index).map_err(Failure::State)?;
+            self.tx
+                .draft(write, cleared, index)
+                .map_err(Failure::State)?;
             return Ok(operation);
         }
         let root = SlotName::root(&intent.collection, &intent.key);
         let lacked = field::lacking(&self.tx, &lens, &root).map_err(Failure::State)?;
-        write.apply(&mut self.tx, index).map_err(Failure::State)?;
+        self.tx
+            .draft(write, cleared, index)
+            .map_err(Failure::State)?;
         self.check_required(&lens, intent, &lacked)?;
         Ok(operation)
     }

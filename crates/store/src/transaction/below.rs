@@ -94,6 +94,47 @@ impl Transaction<'_> {
         Ok(SlotPage { slots, next })
     }
 
+    /// Tests the slots below `at` in path order, and returns `true` at the first match. The slots met do not depend on which are cached.
+    pub(super) fn read_until(
+        &self,
+        at: &SlotName,
+        test: &mut dyn FnMut(&Slot) -> bool,
+    ) -> Result<bool, StoreError> {
+        let prefix = slot_key::encode(at);
+        let mut cached = self.slots.borrow_mut();
+        let (cached, damage) = cached.below(&prefix, &prefix);
+        let mut cached = cached.peekable();
+        let mut is_match = |key: &[u8], slot: &Slot| -> Result<bool, StoreError> {
+            damage.check(key, slot)?;
+            Ok(!slot.is_empty() && test(slot))
+        };
+        let mut search_through = |key: &[u8], record: &[u8]| -> Result<bool, StoreError> {
+            while let Some((other, slot)) = cached.next_if(|(other, _)| *other <= key) {
+                let found: bool = is_match(other, slot)?;
+                if found || other == key {
+                    return Ok(found);
+                }
+            }
+            is_match(key, &slot::decode_or_mark(Bytes::copy_from_slice(record))?)
+        };
+        let mut found: Result<bool, StoreError> = Ok(false);
+        self.base.scan(
+            Family::State,
+            Bound::Excluded(&prefix[..]),
+            Bound::Excluded(&end_of(&prefix)),
+            Direction::Forward,
+            &mut |key, record| {
+                found = search_through(key, record);
+                flow(matches!(found, Ok(false)))
+            },
+        )?;
+        let mut found: bool = found?;
+        while !found && let Some((key, slot)) = cached.next() {
+            found = is_match(key, slot)?;
+        }
+        Ok(found)
+    }
+
     /// Runs `work` on each page of the slots below `at`, and spills between pages.
     pub(super) fn with_pages_below(
         &mut self,

@@ -8,6 +8,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use bytes::Bytes;
 
 use super::read_ahead::ReadAhead;
+use super::rescans::{Next, Rescans};
 use crate::engine::{Batch, Direction, Engine, EngineError, Family, KeyRange, Read, Stage, Visit};
 use crate::records::index::end_of;
 
@@ -23,6 +24,7 @@ pub(crate) struct Overlay<'a> {
     /// Oldest first.
     layers: Vec<Layer>,
     ahead: Mutex<ReadAhead>,
+    rescans: Mutex<Rescans>,
 }
 
 struct Layer {
@@ -44,6 +46,7 @@ impl<'a> Overlay<'a> {
             memory_bytes: usize::MAX,
             layers: Vec::new(),
             ahead: Mutex::default(),
+            rescans: Mutex::default(),
         }
     }
 
@@ -54,6 +57,7 @@ impl<'a> Overlay<'a> {
     pub(super) fn write(&mut self, batch: Batch) -> Result<(), EngineError> {
         let engine = self.engine.ok_or(EngineError::OverBudget)?;
         self.ahead().discard();
+        self.rescans().write(&batch);
         let mut top = self.layers.pop().unwrap_or_else(Layer::new);
         let mut needed = 0;
         if !top.is_on_disk {
@@ -89,11 +93,16 @@ impl<'a> Overlay<'a> {
 
     pub(super) fn roll_back(&mut self) {
         self.ahead().discard();
+        self.rescans().discard();
         self.layers.pop();
     }
 
     fn ahead(&self) -> MutexGuard<'_, ReadAhead> {
         self.ahead.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn rescans(&self) -> MutexGuard<'_, Rescans> {
+        self.rescans.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Discards temporary records of the family `meta`, which the engine never has.
@@ -161,6 +170,43 @@ impl<'a> Overlay<'a> {
         newest_first
             .find_map(|layer| layer.stage.get(family, key).transpose())
             .transpose()
+    }
+
+    /// A forward scan that reads the [copy](Rescans) as far as that reaches, and then extends it. `visit` runs without the lock.
+    fn rescan(&self, mut range: KeyRange, visit: &mut Visit<'_>) -> Result<(), EngineError> {
+        let after = |key: &[u8]| -> Vec<u8> { [key, &[0]].concat() };
+        range.from = loop {
+            let next: Next = self.rescans().first_from(&range.from);
+            let (key, value) = match next {
+                Next::End(end) => break end,
+                Next::Record(key, _) if key[..] >= range.to[..] => return Ok(()),
+                Next::Record(key, None) => (key.clone(), self.get_uncached(range.family, &key)?),
+                Next::Record(key, value) => (key, value),
+            };
+            if value.is_some_and(|value| visit(&key, &value).is_break()) {
+                return Ok(());
+            }
+            range.from = after(&key);
+        };
+        if range.from >= range.to {
+            return Ok(());
+        }
+        let mut from: Vec<u8> = range.from.clone();
+        let flow = self.scan_layers(
+            &self.layers,
+            &range,
+            Direction::Forward,
+            &mut |key, value| {
+                let to: Vec<u8> = after(key);
+                self.rescans().add(&from, &to, Some((key, value)));
+                from = to;
+                visit(key, value)
+            },
+        )?;
+        if flow.is_continue() {
+            self.rescans().add(&from, &range.to, None);
+        }
+        Ok(())
     }
 
     fn scan_layers(
@@ -261,6 +307,12 @@ impl Read for Overlay<'_> {
         direction: Direction,
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
+        if (family, direction) == (Family::State, Direction::Forward)
+            && self.engine.is_some()
+            && self.rescans().is_repeated(from)
+        {
+            return self.rescan(KeyRange::new(family, from, to), visit);
+        }
         if self.layers.is_empty() {
             return self.stored.scan(family, from, to, direction, visit);
         }
@@ -312,6 +364,52 @@ mod tests {
         )
         .unwrap();
         pairs
+    }
+
+    #[test]
+    fn repeated_scans_follow_writes_and_rollbacks() {
+        for seed in 0..40 {
+            let (mut dice, engine) = (Dice::new(seed), MemoryEngine::new());
+            engine.commit(&batch(&mut dice)).unwrap();
+            let (mut model, mut overlay) = (engine.restart(), Overlay::new(&engine));
+            overlay.engine = Some(&engine);
+            let starts = [(); 4].map(|()| key(&mut dice));
+            let compare = |overlay: &Overlay<'_>, model: &MemoryEngine, dice: &mut Dice| {
+                for from in starts {
+                    let (to, count) = (key(dice), dice.index(20));
+                    let [found, expected] = [overlay as &dyn Read, model].map(|read| {
+                        let (from, to) = (Bound::Included(&from[..]), Bound::Excluded(&to[..]));
+                        let mut pairs = Vec::new();
+                        read.scan(
+                            Family::State,
+                            from,
+                            to,
+                            Direction::Forward,
+                            &mut |key, value| {
+                                pairs.push([key, value].concat());
+                                flow(pairs.len() < count)
+                            },
+                        )
+                        .unwrap();
+                        pairs
+                    });
+                    assert_eq!(found, expected, "seed {seed}");
+                }
+            };
+            for round in 0..40 {
+                let (before, mut changes) = (model.restart(), batch(&mut dice));
+                changes.put(Family::State, &key(&mut dice), &[round; 2000]);
+                model.commit(&changes).unwrap();
+                overlay.begin().unwrap();
+                overlay.write(changes).unwrap();
+                compare(&overlay, &model, &mut dice);
+                if dice.below(6) == 0 {
+                    overlay.roll_back();
+                    model = before;
+                    compare(&overlay, &model, &mut dice);
+                }
+            }
+        }
     }
 
     #[test]

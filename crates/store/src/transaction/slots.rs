@@ -42,6 +42,8 @@ pub(super) struct Slots {
     /// About the memory of the slots, and the part of it that only the undo log holds.
     bytes: usize,
     replaced_bytes: usize,
+    /// How often scans have passed an empty or unread slot.
+    pub(super) passed_empty: usize,
     /// Whether what is written from now on gets a checksum.
     pub(super) has_checksums: bool,
     pub(super) damage: Damage,
@@ -267,7 +269,7 @@ impl Slots {
         self.places.clear();
         self.all.clear();
         self.written.clear();
-        (self.bytes, self.replaced_bytes) = (0, 0);
+        (self.bytes, self.replaced_bytes, self.passed_empty) = (0, 0, 0);
     }
 
     /// Those whose keys follow `after` and begin with `prefix`, in order; and where their reader notes damage.
@@ -276,11 +278,16 @@ impl Slots {
         prefix: &'a [u8],
         after: &'a [u8],
     ) -> (impl Iterator<Item = (&'a [u8], &'a Slot)>, &'a mut Damage) {
+        let (all, passed_empty) = (&self.all, &mut self.passed_empty);
         let below = self
             .places
             .range::<[u8], _>((Bound::Excluded(after), Bound::Unbounded))
             .take_while(|(key, _)| key.starts_with(prefix))
-            .filter_map(|(key, &place)| Some((&**key, self.all[place].slot.as_ref()?)));
+            .filter_map(move |(key, &place)| {
+                let slot: Option<&Slot> = all[place].slot.as_ref();
+                *passed_empty += usize::from(slot.is_none_or(Slot::is_empty));
+                Some((&**key, slot?))
+            });
         (below, &mut self.damage)
     }
 

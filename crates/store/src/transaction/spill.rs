@@ -12,6 +12,8 @@ use crate::records::slot_key;
 
 /// About what a decoded version, ledger row or empty slot takes, with its undo step.
 pub(crate) const ITEM_BYTES: usize = 384;
+/// Passing this many empty slots takes about as long as spilling a full cache.
+const PASSED_EMPTY_MAX: usize = 64 << 10;
 
 /// How apply divides its memory.
 #[derive(Clone, Copy)]
@@ -100,6 +102,14 @@ impl<'a> Transaction<'a> {
         } else {
             Ok(())
         }
+    }
+
+    /// Spills once scans have passed many empty slots in the cache. The overlay can [skip them](super::rescans).
+    pub(crate) fn spill_if_sparse(&mut self) -> Result<(), StoreError> {
+        if self.slots.get_mut().passed_empty > PASSED_EMPTY_MAX {
+            self.spill()?;
+        }
+        Ok(())
     }
 
     /// Afterwards nothing is decoded, and the overlay's upper layer holds the current entry's changes.

@@ -29,6 +29,19 @@ fn replies_and_copies_count() {
 }
 
 #[test]
+fn the_parsed_elements_of_a_whole_mixed_key_count() {
+    let mut regions = regions_with(1, Level::NEWEST, UpdateDelete::UpdateWins);
+    let list = Value::json(format!(r#"{{"list": {:?}}}"#, vec![0; 4000]));
+    let (region, intents) = (
+        regions.seats[0].region(),
+        [intent("cache", "k", Action::Put(list))],
+    );
+    let (read, now_ms) = (&**region.engine(), at(3).millis());
+    assert!(dry_run::check(read, region.catalog(), &intents, now_ms, Allowance(1)).is_err());
+    check_needs_more(&mut regions, &intents);
+}
+
+#[test]
 fn what_a_command_has_read_is_free_for_the_next() {
     let mut pair = Pair::new(None);
     pair.run(0, 2, "setrange a 100000 x");
@@ -267,7 +280,7 @@ fn a_dry_run_counts_its_own_memory_for_all_repeated_keys() {
     let mut regions = regions_with(1, Level::NINTH, UpdateDelete::UpdateWins);
     let elements = numbers(3000, 1).replace(' ', ",");
     let add = ops(&format!(r#"{{"add": {{"f": [{elements}]}}}}"#));
-    for setup in for_each_key(24, &[add]) {
+    for setup in for_each_key(12, &[add]) {
         assert_eq!(write(&mut regions, 0, &[setup]), Ok(()));
     }
     let region = regions.seats[0].region();
@@ -276,7 +289,27 @@ fn a_dry_run_counts_its_own_memory_for_all_repeated_keys() {
         let intents = for_each_key(keys, &[ops(r#"{"remove": ["f"]}"#), Action::Delete]);
         dry_run::check(read, region.catalog(), &intents, now_ms, Allowance(1)).is_ok()
     };
-    assert!(fits(12) && !fits(24));
+    // The hashes of 12 keys fit into the allowance, but not beside a draft.
+    assert!(fits(3) && !fits(12));
+}
+
+#[test]
+fn a_dry_run_adds_up_the_removals_of_all_fields() {
+    let mut regions = regions_with(1, Level::NINTH, UpdateDelete::UpdateWins);
+    let elements = numbers(3000, 1).replace(' ', ",");
+    let add = format!(r#"{{"add": {{"f": [{elements}], "g": [{elements}]}}}}"#);
+    assert_eq!(
+        write(&mut regions, 0, &[intent("m", "k", ops(&add))]),
+        Ok(())
+    );
+    let region = regions.seats[0].region();
+    let fits = |json: &str| {
+        let (read, now_ms) = (&**region.engine(), at(3).millis());
+        let intents = [intent("m", "k", ops(json))];
+        dry_run::check(read, region.catalog(), &intents, now_ms, Allowance(1)).is_ok()
+    };
+    assert!(fits(r#"{"remove": ["f"]}"#));
+    assert!(!fits(r#"{"remove": ["f", "g"]}"#));
 }
 
 #[test]

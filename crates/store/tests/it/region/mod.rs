@@ -56,6 +56,7 @@ mod rereads;
 mod retries;
 mod revisions;
 mod rules;
+mod searches;
 mod shown;
 mod spans;
 mod stable;
