@@ -14,6 +14,7 @@ TYPES = ["Register", "Document", "Set", "Map", "Mixed", "Revisions", "Text"]
 COLLECTIONS: list[dict[str, object]] = [{"name": name.lower(), "type": name} for name in TYPES]
 COLLECTIONS += [{"name": "probe", "type": "Register"}]
 COLLECTIONS += [{"name": "indexed", "type": "Document", "fields": [{"path": "/tags", "each": True}, {"path": "/text"}]}]
+COLLECTIONS += [{"name": "mango", "type": "Revisions", "fields": [{"path": "/array"}]}]
 # The first node gets the requests. Its region has followers, so that large writes also become Raft messages.
 NAMES = ["eu-0", "us-0", "ap-0", "small-0"]
 FOLLOWERS = ["eu-1", "eu-2"]
