@@ -309,7 +309,7 @@ def databases(shrink: int) -> Workloads:
         yield f"couch:_find with {name}", Prepared(setup, web("POST", f"{base}/_find", {"selector": {}, **query}, also=[413]))
     index = itertools.chain(setup, [web("POST", f"{base}/_index", {"index": {"fields": aliases[:300]}})])
     yield "couch:_find with overlapping index fields", Prepared(index, web("POST", f"{base}/_find", {"selector": {}, "sort": aliases[:300]}, also=[413]))
-    yield "couch:{database} DELETE", web("DELETE", base, also=[404])
+    yield "couch:{database} DELETE with indexes", web("DELETE", base, also=[404])
     yield "batch of too many operations", web("POST", "/v1/batch", {"operations": [{"collection": ""}] * max(10_001, 900_000 // shrink)}, also=[413])
 
 

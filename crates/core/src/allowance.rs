@@ -3,12 +3,7 @@
 //! Invariant: the allowance is in the Raft log, and bytes are counted from the request and the state alone, so all nodes decide
 //! alike. Counting differently needs a new level.
 
-use crate::intent::Action;
 use crate::rejection::Rejection;
-use crate::{DataType, depth};
-
-/// What an element of a whole Mixed key takes until it is a write.
-const ELEMENT_BYTES: usize = 384;
 
 /// In MiB. The default, 0, is unlimited.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -23,17 +18,6 @@ impl Allowance {
                 .unwrap_or(u32::MAX)
                 .max(1),
         )
-    }
-
-    /// Checks the memory to parse and expand an action that can be as large as its request.
-    ///
-    /// # Errors
-    /// [`Rejection::NeedsMemory`].
-    pub fn check_parsing(self, data_type: DataType, action: &Action) -> Result<(), Rejection> {
-        if data_type.puts_many_values() && matches!(action, Action::Put(_) | Action::Patch(_)) {
-            self.check(depth::parsed_bytes(action.payload(), ELEMENT_BYTES))?;
-        }
-        Ok(())
     }
 
     /// Checks that a request may hold `bytes` at once.

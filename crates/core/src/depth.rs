@@ -6,9 +6,12 @@ use std::borrow::Cow;
 
 use serde::de::{DeserializeOwned, Error as _};
 
-/// The size of a [`serde_json::Value`]. Allowances depend on this number, so it is the same in every build.
-const VALUE_BYTES: usize = 72;
-const EMBEDDING: &str = "$serde_json::private::RawValue";
+const VALUE_BYTES: usize = size_of::<serde_json::Value>();
+/// What an element of a Mixed key takes until it is a write.
+const ELEMENT_BYTES: usize = 384;
+/// The deepest elements are the entries of an appended stream.
+const ELEMENT_DEPTH_MAX: usize = 4;
+pub(crate) const EMBEDDING: &str = "$serde_json::private::RawValue";
 /// The levels that an embedded text adds. The parser keeps a copy of each enclosing text, so only a few may nest.
 const EMBEDDING_DEPTH: usize = 32;
 /// Far beyond the limit of requests, and small enough for any thread's stack.
@@ -32,7 +35,8 @@ pub fn parse<T: DeserializeOwned>(json: &[u8]) -> serde_json::Result<T> {
 
 /// Whether objects and lists are nested deeper than `depth_max`.
 pub fn is_deeper_than(depth_max: usize, json: &[u8]) -> bool {
-    any_mark(json, |mark| mark.depth > depth_max)
+    // Without a limit, nothing would stop the scan of embedded texts.
+    depth_max < usize::MAX && any_mark(json, |mark| mark.depth > depth_max)
 }
 
 /// Estimates the memory of a text when it is parsed into a [`serde_json::Value`].
@@ -40,13 +44,17 @@ pub fn tree_bytes(json: &[u8]) -> usize {
     parsed_bytes(json, VALUE_BYTES)
 }
 
-/// The same, if each element or member takes `element_bytes`.
-pub(crate) fn parsed_bytes(json: &[u8], element_bytes: usize) -> usize {
+/// Estimates the memory to parse a Mixed key's PUT or append, and to turn its elements into writes.
+pub fn elements_bytes(json: &[u8]) -> usize {
+    parsed_bytes(json, ELEMENT_BYTES)
+}
+
+fn parsed_bytes(json: &[u8], element_bytes: usize) -> usize {
     let mut total: usize = json.len();
     any_mark(json, |mark| {
         total += match mark.byte {
-            b',' => element_bytes,
-            b':' => VALUE_BYTES,
+            b',' if mark.depth <= ELEMENT_DEPTH_MAX => element_bytes,
+            b',' | b':' => VALUE_BYTES,
             // The smallest allocation has room for four values.
             _ => 4 * VALUE_BYTES,
         };
@@ -74,7 +82,8 @@ fn any_mark(json: &[u8], mut test: impl FnMut(Mark) -> bool) -> bool {
                     skip_string(&mut bytes);
                     string = &text[start..text.len() - bytes.len()];
                     if is_embedding(std::mem::take(&mut name))
-                        && let Ok(inner) = serde_json::from_slice::<String>(string)
+                        && let Ok(inner) =
+                            serde_json::from_slice::<String>(&crate::lenient::repaired(string))
                     {
                         embedded.push((Cow::Owned(inner.into_bytes()), depth + EMBEDDING_DEPTH));
                     }
@@ -150,6 +159,8 @@ mod tests {
             let shallow = embed(list.clone(), name, 0);
             assert!(!is_deeper_than(64, shallow.as_bytes()));
             assert!(tree_bytes(shallow.as_bytes()) > tree_bytes(list.as_bytes()));
+            let half_pair = format!(r#"{{"{name}": "[\"\ud83d\",{list}]"}}"#);
+            assert!(tree_bytes(half_pair.as_bytes()) > tree_bytes(list.as_bytes()));
         }
     }
 

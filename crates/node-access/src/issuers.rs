@@ -71,5 +71,5 @@ async fn get(web: &Web, url: &str) -> Result<Value, String> {
     if !answer.status().is_success() {
         return Err(failed(&answer.status()));
     }
-    serde_json::from_slice(answer.body()).map_err(|error| failed(&error))
+    atoll_core::depth::parse(answer.body()).map_err(|error| failed(&error))
 }

@@ -87,7 +87,7 @@ struct Parts<'a> {
 /// The keys of a set that sign in a way which is known here, in order.
 pub(crate) fn keys(set: &Value) -> Result<Vec<Jwk>, String> {
     if let Some(text) = set.as_str() {
-        let set: Map<String, Value> = serde_json::from_str(text)
+        let set: Map<String, Value> = atoll_core::depth::parse(text.as_bytes())
             .map_err(|error| format!("the key set is not a JSON object: {error}"))?;
         return keys(&set.into());
     }

@@ -32,6 +32,12 @@ impl Growing {
         }
     }
 
+    /// Leaves as much again for the request's next worker. Without that memory, every retry would find the workers busy.
+    pub(super) fn add_beside_worker(&mut self, bytes: usize) -> Result<(), DataError> {
+        self.other_bytes += bytes;
+        self.add(bytes)
+    }
+
     pub(super) fn add(&mut self, bytes: usize) -> Result<(), DataError> {
         self.bytes += bytes;
         let counted = self.bytes.saturating_sub(UNCOUNTED_BYTES);

@@ -164,7 +164,7 @@ async fn judge(
                 let refusal = refusal(source, verdict, documents[n].edit.is_replicated);
                 if let Some(error) = refusal.as_ref().filter(|_| outcomes[n].is_none()) {
                     // The function chooses the reason, and the response has a copy of it.
-                    held.add(2 * error.reason.len())?;
+                    held.add_beside_worker(2 * error.reason.len())?;
                 }
                 outcomes[n] = outcomes[n].take().or(refusal.map(Err));
             }

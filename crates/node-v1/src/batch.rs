@@ -31,6 +31,8 @@ use atoll_node_http::{body, json, path};
 
 /// A value lies in an object, in a list, in an object.
 const DEPTH_OF_VALUES: usize = 3;
+/// The intents, the command and the Raft log each hold the values as text.
+const TEXT_COPIES: usize = 3;
 
 pub(crate) async fn batch(http: V1, request: Request) -> Answer {
     let (parts, body) = request.into_parts();
@@ -42,8 +44,13 @@ pub(crate) async fn batch(http: V1, request: Request) -> Answer {
     let work = http.data().work();
     let BatchItems { mut operations } = work.run_sized(body.len(), || parse(&body))?;
     let body_bytes = body.len();
-    let _memory = body.into_share();
+    let mut memory = body.into_share();
     check_count(operations.len())?;
+    if let Some(memory) = &mut memory {
+        let catalog = http.node().catalog();
+        let largest: usize = work.run_sized(body_bytes, || elements_bytes(&catalog, &operations));
+        memory.resize_or_reject(memory.bytes().max(TEXT_COPIES * body_bytes + largest))?;
+    }
     let chosen = choose_key(&http, &mut operations)?;
     head.generates_key = chosen.is_some();
     let intents = |catalog: &Catalog| {
@@ -97,6 +104,21 @@ fn parse(text: &Bytes) -> Result<BatchItems, Refused> {
         check_count(json::shape::<Counted>(text)?.operations.len())?;
     }
     json::shape(text)
+}
+
+/// The memory to parse the largest value that is exempt from the size limit of values. Values are parsed one at a time.
+fn elements_bytes(catalog: &Catalog, operations: &[BatchItem]) -> usize {
+    let is_exempt = |operation: &&BatchItem| {
+        let name = path::collection_name(&operation.collection).ok();
+        let spec = name.and_then(|name| catalog.collections.get(&name));
+        spec.is_some_and(|spec| spec.data_type.puts_many_values())
+    };
+    let values = operations
+        .iter()
+        .filter(is_exempt)
+        .flat_map(|one| one.put.iter().chain(&one.patch));
+    let sizes = values.map(|json| atoll_core::depth::elements_bytes(json.get().as_bytes()));
+    sizes.max().unwrap_or(0)
 }
 
 /// Gives the one `create` without a key a UUID, and answers with its place. It is written first, as the store chooses the key

@@ -192,7 +192,6 @@ fn check_operations(
         let Some(lens) = lens_to_check(catalog, intent) else {
             continue;
         };
-        allowance.check_parsing(lens.spec.data_type, &intent.action)?;
         let is_expired: bool = expired.contains(&root);
         let key: &mut KeyWrites = keys.entry(root).or_default();
         key.operations += 1;

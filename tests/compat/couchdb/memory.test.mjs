@@ -5,7 +5,7 @@ import { after, test } from "node:test";
 import { ask, call, processes } from "../../support/store.mjs";
 
 process.env.ATOLL_MEMORY_LIMIT = "256Mi";
-const store = await processes({ nodes: ["eu"], collections: [{ name: "notes", type: "Revisions" }] });
+const store = await processes({ nodes: ["eu"], collections: [{ name: "notes", type: "Revisions" }, { name: "cache", type: "Mixed" }] });
 after(() => store.stop());
 const map = "function (doc) { emit(doc.n); }";
 const many = (length, make) => Array.from({ length }, (_, n) => make(n));
@@ -107,4 +107,12 @@ test("overlapping fields keep their order, and their copies are reserved", async
   await call("POST", `${url}/_index`, { index: { fields } });
   await lacksMemory(`${url}/_find`, { selector: {}, sort: fields });
   await call("DELETE", url);
+});
+
+test("a batch reserves the parsed elements of a Mixed key", async () => {
+  const put = (count) => ({ operations: [{ collection: "cache", key: "k", put: { list: many(count, () => 0) } }] });
+  const { status, json } = await ask("POST", `${store.servers.eu}/v1/batch`, put(1_000_000));
+  assert.equal(status, 413);
+  assert.match(json.detail, /memory/);
+  await call("POST", `${store.servers.eu}/v1/batch`, put(40_000));
 });

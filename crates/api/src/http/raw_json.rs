@@ -50,7 +50,7 @@ impl RawJson {
     /// # Errors
     /// When it is nested too deeply or holds a number that no `f64` holds.
     pub fn value(&self) -> Result<Value, serde_json::Error> {
-        serde_json::from_str(self.get())
+        atoll_core::depth::parse(self.get().as_bytes())
     }
 }
 

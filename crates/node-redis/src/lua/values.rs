@@ -102,7 +102,7 @@ pub(super) fn of_json_text(lua: &Lua, text: &[u8]) -> Result<Value> {
     if text.len() > JSON_BYTES_MAX {
         return Err(mlua::Error::runtime("cjson.decode accepts at most 2 MiB"));
     }
-    Decoded(serde_json::from_slice(text).map_err(mlua::Error::runtime)?).into_lua(lua)
+    Decoded(atoll_core::depth::parse(text).map_err(mlua::Error::runtime)?).into_lua(lua)
 }
 
 struct Decoded(Json);

@@ -301,11 +301,6 @@ impl Work<'_> {
             .finish_delete(&intent.collection, &intent.key)
             .map_err(Failure::State)?;
         self.tx.spill_if_sparse().map_err(Failure::State)?;
-        if entry.level >= Level::ALLOWANCES {
-            request
-                .allowance
-                .check_parsing(lens.spec.data_type, &intent.action)?;
-        }
         let mut operation = self.expand(lens, entry, request, intent, place, extent, output)?;
         if self.drafts_as.is_some() && entry.level >= Level::COUNTER_GC {
             gc::restart_sums(&self.tx, entry.dot, &mut operation).map_err(Failure::State)?;

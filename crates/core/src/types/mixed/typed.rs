@@ -248,7 +248,12 @@ impl Stored for TypedKey<'_> {
         let mut intents = Vec::from_iter(edits.is_cleared.then_some(delete));
         for (_, edit) in &edits.elements {
             let action = self.action(edit, edits.is_cleared)?;
-            self.source.effort.keep(Effort::EDIT + action.size())?;
+            let bytes: usize = if edit.name == crate::depth::EMBEDDING {
+                crate::depth::tree_bytes(action.payload())
+            } else {
+                action.size()
+            };
+            self.source.effort.keep(Effort::EDIT + bytes)?;
             intents.push(expiring(action, expiry));
         }
         Ok(intents)

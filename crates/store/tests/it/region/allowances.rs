@@ -29,19 +29,6 @@ fn replies_and_copies_count() {
 }
 
 #[test]
-fn the_parsed_elements_of_a_whole_mixed_key_count() {
-    let mut regions = regions_with(1, Level::NEWEST, UpdateDelete::UpdateWins);
-    let list = Value::json(format!(r#"{{"list": {:?}}}"#, vec![0; 4000]));
-    let (region, intents) = (
-        regions.seats[0].region(),
-        [intent("cache", "k", Action::Put(list))],
-    );
-    let (read, now_ms) = (&**region.engine(), at(3).millis());
-    assert!(dry_run::check(read, region.catalog(), &intents, now_ms, Allowance(1)).is_err());
-    check_needs_more(&mut regions, &intents);
-}
-
-#[test]
 fn what_a_command_has_read_is_free_for_the_next() {
     let mut pair = Pair::new(None);
     pair.run(0, 2, "setrange a 100000 x");
