@@ -227,10 +227,10 @@ def commands(shrink: int) -> Workloads:
     yield "getKey beyond the node's memory", web("GET", "/v1/collections/mixed/keys/list", also=[413])
     part = {"append": {"set": [f"{n:050}" for n in members]}}
     yield "batch that appends many elements", web("POST", "/v1/batch", {"operations": [{"collection": "mixed", "key": "imported", "patch": part}]})
-    for name, dense, also in [("700,000 elements", [0] * (700_000 // shrink), []), ("4,000,000 arrays", [[0]] * (4_000_000 // shrink), [400, 413, 422])]:
+    for name, dense, also in [("600,000 elements", [0] * (600_000 // shrink), []), ("4,000,000 arrays", [[0]] * (4_000_000 // shrink), [400, 413, 422])]:
         put = web("POST", "/v1/batch", {"operations": [{"collection": "mixed", "key": "dense", "put": {"list": dense}}]}, also=also)
         yield f"batch that puts a list of {name}", first_few(put, SMALL_READ)
-    yield "redis:keys DEL of 700,000 elements", redis(["DEL", "dense"])
+    yield "redis:keys DEL of 600,000 elements", redis(["DEL", "dense"])
     # In base64: a hash whose field "a" has 7.5 MiB of 0xFF.
     binary = {"append": {"aGFzaA==": {"YQ==": "////" * (5 * MIB // 2 // shrink)}}, "base64": True}
     yield "batch that appends binary data", web("POST", "/v1/batch", {"operations": [{"collection": "mixed", "key": "binary", "patch": binary}]})

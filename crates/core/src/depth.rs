@@ -8,7 +8,7 @@ use serde::de::{DeserializeOwned, Error as _};
 
 const VALUE_BYTES: usize = size_of::<serde_json::Value>();
 /// What an element of a Mixed key takes until it is a write.
-const ELEMENT_BYTES: usize = 384;
+const ELEMENT_BYTES: usize = 512;
 /// The deepest elements are the entries of an appended stream.
 const ELEMENT_DEPTH_MAX: usize = 4;
 pub(crate) const EMBEDDING: &str = "$serde_json::private::RawValue";

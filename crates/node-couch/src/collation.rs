@@ -40,19 +40,6 @@ impl Collation {
         out
     }
 
-    /// The bytes of an array of these elements. It ends with the element that exceeds `bytes_max`.
-    pub(crate) fn array_bytes(self, elements: &[&Json], bytes_max: usize) -> Vec<u8> {
-        let mut out = self.prefix([]);
-        for element in elements {
-            if out.len() > bytes_max {
-                break;
-            }
-            self.write(element, &mut out);
-        }
-        out.push(END);
-        out
-    }
-
     pub(crate) fn compare(self, a: &Json, b: &Json) -> Ordering {
         match (a, b) {
             (Json::String(a), Json::String(b)) if self == Collation::Raw || a == b => a.cmp(b),

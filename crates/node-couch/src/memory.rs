@@ -32,6 +32,11 @@ impl Growing {
         }
     }
 
+    /// A buffer is copied when it grows, and the allocator keeps its earlier copies for a while.
+    pub(super) fn add_to_buffer(&mut self, bytes: usize) -> Result<(), DataError> {
+        self.add(4 * bytes)
+    }
+
     /// Leaves as much again for the request's next worker. Without that memory, every retry would find the workers busy.
     pub(super) fn add_beside_worker(&mut self, bytes: usize) -> Result<(), DataError> {
         self.other_bytes += bytes;

@@ -242,7 +242,7 @@ fn array_key(
         collation.write(value, &mut place);
         text.push_str(if n == 0 { "" } else { "," });
         text.push_str(&value.to_string());
-        held.add(place.len() + text.len() - before)?;
+        held.add_to_buffer(place.len() + text.len() - before)?;
     }
     place.push(END);
     text.push(']');

@@ -19,7 +19,7 @@ use super::plan::Plan;
 use super::query::{NIL, Query};
 use crate::Result;
 use crate::call::Call;
-use crate::collation::Collation;
+use crate::collation::{Collation, END};
 use crate::error::Error;
 use crate::index::{Index, Page, Row};
 use crate::memory::Growing;
@@ -304,18 +304,31 @@ impl Search {
             .map(|path| path.value(&json))
             .collect::<Option<_>>()?;
         if !self.is_sorted {
-            // A key that is cut short exceeds the sort limit, so it is never returned.
-            let key = Collation::Unicode.array_bytes(&key, HELD_BYTES_MAX);
-            place = Row::place_after(key, &id, 0);
+            match sort_key(&key, held) {
+                Ok(key) => place = Row::place_after(key, &id, 0),
+                Err(error) => return Some(Err(error)),
+            }
         }
         let json = if query.fields.is_empty() {
             Ok(text)
         } else {
             query.chosen(&json, held)
         };
-        Some(json.and_then(|json| {
-            held.add(place.len())?;
-            Ok(Found { place, json })
-        }))
+        Some(json.map(|json| Found { place, json }))
     }
+}
+
+/// A key that is cut short exceeds the sort limit, so it is never returned.
+fn sort_key(values: &[&Json], held: &mut Growing) -> Result<Vec<u8>> {
+    let mut key: Vec<u8> = Collation::Unicode.prefix([]);
+    for value in values {
+        let before: usize = key.len();
+        if before > HELD_BYTES_MAX {
+            break;
+        }
+        Collation::Unicode.write(value, &mut key);
+        held.add_to_buffer(key.len() - before)?;
+    }
+    key.push(END);
+    Ok(key)
 }

@@ -121,7 +121,7 @@ fn write_fields(out: &mut String, fields: Vec<Field<'_>>, held: &mut Growing) ->
     for (path, value) in fields {
         let Some((name, below)) = path.split_first() else {
             let text = value.to_string();
-            held.add(text.len())?;
+            held.add_to_buffer(text.len())?;
             out.push_str(&text);
             return Ok(());
         };
@@ -134,7 +134,7 @@ fn write_fields(out: &mut String, fields: Vec<Field<'_>>, held: &mut Growing) ->
     out.push('{');
     for (n, (name, below)) in members.into_iter().enumerate() {
         let label = format!("{}{}:", if n == 0 { "" } else { "," }, Json::from(name));
-        held.add(label.len())?;
+        held.add_to_buffer(label.len())?;
         out.push_str(&label);
         write_fields(out, below, held)?;
     }
