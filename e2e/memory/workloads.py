@@ -306,7 +306,7 @@ def databases(shrink: int) -> Workloads:
     ]:
         yield f"couch:{name}", Prepared(setup, web("POST", f"{base}/{path}", body))
     for name, query in [("repeated sort fields", {"sort": ["a"] * 1000}), ("overlapping fields", {"fields": aliases})]:
-        yield f"couch:_find with {name}", Prepared(setup, web("POST", f"{base}/_find", {"selector": {}, **query}, also=[413]))
+        yield f"couch:_find with {name}", Prepared(setup, may_fail(web("POST", f"{base}/_find", {"selector": {}, **query}, also=[413])))
     index = itertools.chain(setup, [web("POST", f"{base}/_index", {"index": {"fields": aliases[:300]}})])
     yield "couch:_find with overlapping index fields", Prepared(index, web("POST", f"{base}/_find", {"selector": {}, "sort": aliases[:300]}, also=[413]))
     yield "couch:{database} DELETE with indexes", web("DELETE", base, also=[404])

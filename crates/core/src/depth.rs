@@ -44,6 +44,11 @@ pub fn tree_bytes(json: &[u8]) -> usize {
     parsed_bytes(json, VALUE_BYTES)
 }
 
+/// The number of values for which the parsed text has room. Unlike [`tree_bytes`], this is the same in every build.
+pub(crate) fn tree_values(json: &[u8]) -> usize {
+    (tree_bytes(json) - json.len()) / VALUE_BYTES
+}
+
 /// Estimates the memory to parse a Mixed key's PUT or append, and to turn its elements into writes.
 pub fn elements_bytes(json: &[u8]) -> usize {
     parsed_bytes(json, ELEMENT_BYTES)

@@ -47,8 +47,9 @@ impl Growing {
         self.bytes += bytes;
         let counted = self.bytes.saturating_sub(UNCOUNTED_BYTES);
         if counted > self.held.bytes() {
+            // Without a margin, a request that can never fit would first run out of free memory, and get a retryable error.
             self.budget
-                .check(Pool::Clients, counted + self.other_bytes)?;
+                .check(Pool::Clients, counted + counted / 3 + self.other_bytes)?;
             self.held.resize_or_reject(counted)?;
         }
         Ok(())

@@ -18,6 +18,8 @@ use crate::{merge, types};
 
 /// Bounds the memory of the parsed fields.
 const FIELD_BYTES_MAX: usize = 2 << 20;
+/// Short arrays take far more memory than their text. This many [values](crate::depth::tree_values) take about 100 MB.
+const FIELD_VALUES_MAX: usize = 1_400_000;
 /// One condition on this many bytes counts as reading one slot, which bounds the time of a batch.
 const BYTES_PER_SLOT: usize = 8;
 
@@ -91,6 +93,10 @@ impl WriteCondition {
             );
             return Err(Rejection::TooLarge(detail).into());
         }
+        if count_values(&slots) > FIELD_VALUES_MAX {
+            let detail = "the condition's fields have too many array elements; name smaller fields, or use If-Match";
+            return Err(Rejection::TooLarge(detail.into()).into());
+        }
         keyed
             .extent
             .read(bytes / BYTES_PER_SLOT * filter.conditions)
@@ -139,4 +145,13 @@ impl WriteCondition {
             }
         }
     }
+}
+
+fn count_values(slots: &[(Path, Slot)]) -> usize {
+    let versions = slots.iter().flat_map(|(_, slot)| &slot.siblings);
+    let counts = versions.map(|version| match &version.content {
+        crate::Content::Value(value) => crate::depth::tree_values(&value.data),
+        crate::Content::Object | crate::Content::Tombstone => 0,
+    });
+    counts.sum()
 }

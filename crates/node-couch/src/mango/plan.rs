@@ -51,9 +51,6 @@ impl Plan {
         };
         let (mut usable, _memory) = indexes::all(call).await?;
         let sorted_by = BTreeSet::from_iter(sort.paths.iter().map(|path| path.0.as_slice()));
-        usable.retain(|index| {
-            (index.filter().is_none() || is_named(index)) && is_usable(index, query, &sorted_by)
-        });
         let rank = |index: &Listed| {
             let bounded = index
                 .paths
@@ -66,7 +63,19 @@ impl Plan {
                 index.field.is_some(),
             )
         };
-        let index = usable.into_iter().min_by_key(rank);
+        // Each field of each index is compared with each condition.
+        let fields: usize = usable.iter().map(|index| index.paths.len()).sum();
+        let index = call
+            .database
+            .data
+            .work()
+            .run_sized(fields * selector.paths().len(), || {
+                usable.retain(|index| {
+                    (index.filter().is_none() || is_named(index))
+                        && is_usable(index, query, &sorted_by)
+                });
+                usable.into_iter().min_by_key(rank)
+            });
         let mut warnings = Vec::from_iter(match &use_index[..] {
             _ if index.as_ref().is_some_and(is_named) => None,
             [] => None,

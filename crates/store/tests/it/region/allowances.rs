@@ -29,6 +29,32 @@ fn replies_and_copies_count() {
 }
 
 #[test]
+fn a_condition_does_not_parse_too_many_arrays() {
+    let mut regions = regions_with(1, Level::NEWEST, UpdateDelete::UpdateWins);
+    for field in ["a", "b"] {
+        let json = format!(r#"{{"{field}": {:?}}}"#, vec![[0]; 150_000]);
+        regions.write(0, 1, &[intent("d", "k", Action::Patch(json.into()))]);
+    }
+    let mut delete_if = |selector: &'static str| {
+        let mut delete = intent("d", "k", Action::Delete);
+        let (selector, merged) = (selector.into(), Vec::new());
+        delete.condition = Some(Box::new(atoll_core::selector::WriteCondition {
+            selector,
+            merged,
+        }));
+        write(&mut regions, 0, &[delete])
+    };
+    assert!(matches!(
+        delete_if(r#"{"a": 1}"#),
+        Err(Rejection::PreconditionFailed(_))
+    ));
+    assert!(matches!(
+        delete_if(r#"{"a": 1, "b": 1}"#),
+        Err(Rejection::TooLarge(_))
+    ));
+}
+
+#[test]
 fn what_a_command_has_read_is_free_for_the_next() {
     let mut pair = Pair::new(None);
     pair.run(0, 2, "setrange a 100000 x");
