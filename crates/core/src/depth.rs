@@ -6,7 +6,8 @@ use std::borrow::Cow;
 
 use serde::de::{DeserializeOwned, Error as _};
 
-const VALUE_BYTES: usize = size_of::<serde_json::Value>();
+/// The size of a [`serde_json::Value`]. Allowances depend on this number, so it is the same in every build.
+const VALUE_BYTES: usize = 72;
 /// What an element of a Mixed key takes until it is a write.
 const ELEMENT_BYTES: usize = 512;
 /// The deepest elements are the entries of an appended stream.
@@ -41,25 +42,26 @@ pub fn is_deeper_than(depth_max: usize, json: &[u8]) -> bool {
 
 /// Estimates the memory of a text when it is parsed into a [`serde_json::Value`].
 pub fn tree_bytes(json: &[u8]) -> usize {
-    parsed_bytes(json, VALUE_BYTES)
+    parsed_bytes(json, VALUE_BYTES, VALUE_BYTES)
 }
 
-/// The number of values for which the parsed text has room. Unlike [`tree_bytes`], this is the same in every build.
+/// The number of values for which the parsed text has room.
 pub(crate) fn tree_values(json: &[u8]) -> usize {
     (tree_bytes(json) - json.len()) / VALUE_BYTES
 }
 
 /// Estimates the memory to parse a Mixed key's PUT or append, and to turn its elements into writes.
 pub fn elements_bytes(json: &[u8]) -> usize {
-    parsed_bytes(json, ELEMENT_BYTES)
+    parsed_bytes(json, ELEMENT_BYTES, 2 * VALUE_BYTES)
 }
 
-fn parsed_bytes(json: &[u8], element_bytes: usize) -> usize {
+fn parsed_bytes(json: &[u8], element_bytes: usize, nested_bytes: usize) -> usize {
     let mut total: usize = json.len();
     any_mark(json, |mark| {
         total += match mark.byte {
             b',' if mark.depth <= ELEMENT_DEPTH_MAX => element_bytes,
-            b',' | b':' => VALUE_BYTES,
+            b',' => nested_bytes,
+            b':' => VALUE_BYTES,
             // The smallest allocation has room for four values.
             _ => 4 * VALUE_BYTES,
         };

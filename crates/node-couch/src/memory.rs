@@ -47,10 +47,13 @@ impl Growing {
         self.bytes += bytes;
         let counted = self.bytes.saturating_sub(UNCOUNTED_BYTES);
         if counted > self.held.bytes() {
-            // Without a margin, a request that can never fit would first run out of free memory, and get a retryable error.
-            self.budget
-                .check(Pool::Clients, counted + counted / 3 + self.other_bytes)?;
-            self.held.resize_or_reject(counted)?;
+            let total: usize = counted + self.other_bytes;
+            self.budget.check(Pool::Clients, total)?;
+            if let Err(busy) = self.held.resize_or_reject(counted) {
+                // Free memory runs out shortly before the limit, where a retry would fail too.
+                self.budget.check(Pool::Clients, total + counted / 3)?;
+                return Err(busy.into());
+            }
         }
         Ok(())
     }

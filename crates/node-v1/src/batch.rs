@@ -23,6 +23,7 @@ use atoll_store::Catalog;
 
 use super::head::Head;
 use super::{Answer, V1, condition, write};
+use atoll_node_data::memory::{Pool, Reservation};
 use atoll_node_data::{self as data, Receipt};
 use atoll_node_http::bounds::{BATCH_OPERATIONS_MAX, JSON_DEPTH_MAX};
 use atoll_node_http::media::Media;
@@ -46,11 +47,21 @@ pub(crate) async fn batch(http: V1, request: Request) -> Answer {
     let body_bytes = body.len();
     let mut memory = body.into_share();
     check_count(operations.len())?;
-    if let Some(memory) = &mut memory {
+    if let Some(held_bytes) = memory.as_ref().map(Reservation::bytes) {
         let catalog = http.node().catalog();
         let largest: usize = work.run_sized(body_bytes, || elements_bytes(&catalog, &operations));
-        memory.resize_or_reject(memory.bytes().max(TEXT_COPIES * body_bytes + largest))?;
+        let bytes: usize = TEXT_COPIES * body_bytes + largest;
+        if bytes > held_bytes {
+            // A request must not wait for a pool while it holds a share of that pool.
+            memory = Some(http.body_share(body_bytes)?);
+            let admitted = http
+                .data()
+                .memory()
+                .admit_replacing(Pool::Requests, bytes, memory);
+            memory = Some(Box::pin(admitted).await?);
+        }
     }
+    let _memory: Option<Reservation> = memory;
     let chosen = choose_key(&http, &mut operations)?;
     head.generates_key = chosen.is_some();
     let intents = |catalog: &Catalog| {

@@ -93,7 +93,11 @@ impl WriteCondition {
             );
             return Err(Rejection::TooLarge(detail).into());
         }
-        if count_values(&slots) > FIELD_VALUES_MAX {
+        let merged = self.merged.iter().filter_map(|field| field.value.as_ref());
+        let merged_values: usize = merged
+            .map(|value| crate::depth::tree_values(&value.data))
+            .sum();
+        if count_values(&slots) + merged_values > FIELD_VALUES_MAX {
             let detail = "the condition's fields have too many array elements; name smaller fields, or use If-Match";
             return Err(Rejection::TooLarge(detail.into()).into());
         }
