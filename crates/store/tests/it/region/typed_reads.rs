@@ -130,6 +130,35 @@ fn short_replies_need_less_memory_than_the_key() {
 }
 
 #[test]
+fn reads_of_a_large_set_reserve_each_member_once() {
+    const MEMBERS: usize = 8000;
+    let filled = |level: Level| {
+        let mut regions = regions_with(1, level, UpdateDelete::UpdateWins);
+        pad(&mut regions);
+        let names = Vec::from_iter((0..MEMBERS).map(|n| format!(r#""m{n}""#)));
+        let add: Action = ops(&format!(r#"{{"add": [{}]}}"#, names.join(",")));
+        regions.write(0, 1, &[intent("s", "k", add)]);
+        regions
+    };
+
+    let rendered = filled(Level::MIXED);
+    let seat: &Seat = &rendered.seats[0];
+    let read = Budget {
+        read: &**seat.engine(),
+        limit_bytes: kept_bytes(seat, BY_SIZE, "scard s:k") * 3 / 2,
+        kept_bytes: AtomicUsize::new(0),
+    };
+    assert_eq!(
+        run(seat, &read, 2, BY_SIZE, "scard s:k").map(|(replies, _)| replies),
+        Some(vec![Reply::Integer(8000)])
+    );
+
+    let streamed = filled(Level::NEWEST);
+    let kept = |line: &str| kept_bytes(&streamed.seats[0], STREAM, line);
+    assert!(kept("sdiff s:k") < kept("sscan s:k 0 count 1") + 100 * MEMBERS);
+}
+
+#[test]
 fn small_keys_and_repeated_fields_are_read_once() {
     let mut regions = regions_with(1, Level::NEWEST, UpdateDelete::UpdateWins);
     pad(&mut regions);

@@ -59,7 +59,8 @@ impl Rendered {
         *fingerprint = view::fingerprint(&slots);
         let mut rendered = Rendered {
             fields: types::field_kinds(&lens, &slots),
-            memory_bytes,
+            // A streamed read has already reserved this memory.
+            memory_bytes: if source.is_streamed { 0 } else { memory_bytes },
             ..Rendered::default()
         };
         if let Answer::One(value) = types::answer(&lens, &slots) {

@@ -19,7 +19,7 @@ use crate::types::mixed::{Outcome, Span, index, names};
 use crate::types::{FieldKind, map};
 use crate::{DataType, Level, Path};
 
-/// The memory of a name in a tree or a reply, beside its text.
+/// The memory of a name in a tree, beside its text.
 const ITEM_BYTES: usize = 192;
 const WINDOW_BYTES: usize = 8 << 20;
 /// Each window takes a pass over the key. A draft that needs more lists all names instead.
@@ -219,13 +219,13 @@ impl Listing for Streamed {
             rows.extend(found.take(missing).map(|(row, _)| row.clone()));
             from = window.to.clone();
         }
-        // A row can become an element of the reply without another read.
+        // The rows can outlive their window. `Effort` counts the reply that is made from them.
         if self.reserved_rows.get() < self.length {
             self.reserved_rows
                 .set(self.reserved_rows.get() + rows.len());
             source.reserve(
                 rows.iter()
-                    .map(|row| ITEM_BYTES + 2 * row.len())
+                    .map(|row| size_of::<Bytes>() + row.len())
                     .sum::<usize>(),
             )?;
         }
