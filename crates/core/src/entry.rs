@@ -305,20 +305,14 @@ impl Entry {
             changed |= self.share_context(operations);
             changed |= self.share_lineage(operations);
             changed |= self.share_expiry(operations);
-            let was_packed = operations
-                .iter()
-                .any(|&i| self.operations[i].writes.packed_bytes().is_some());
             changed |= self.keep_last_versions(operations);
-            for &i in operations.iter().filter(|_| was_packed) {
-                self.operations[i].writes.pack();
-            }
         }
         let is_left = |operation: &Operation| !operation.writes.is_empty();
         self.operations.retain(is_left);
         changed
     }
 
-    /// About the memory that [`Entry::settle`] needs, because it decodes all writes to a repeated key. 0 for a small entry.
+    /// About the memory that [`Entry::settle`] needs, because it indexes all writes to a repeated key. 0 for a small entry.
     #[must_use]
     pub fn settling_bytes(&self) -> usize {
         let writes: usize = self.operations.iter().map(|one| one.writes.len()).sum();
@@ -374,21 +368,14 @@ impl Entry {
     fn keep_last_versions(&mut self, operations: &[usize]) -> bool {
         let mut kept: BTreeMap<Path, (usize, usize)> = BTreeMap::new();
         let mut gone: BTreeSet<(usize, usize)> = BTreeSet::new();
+        let mut last: BTreeMap<(usize, usize), Box<SlotWrite>> = BTreeMap::new();
         for &i in operations {
-            for j in 0..self.operations[i].writes.len() {
-                let SlotWrite::Assign {
-                    path,
-                    content,
-                    clear,
-                    births,
-                    keeps,
-                    ..
-                } = self.operations[i].writes[j].clone()
-                else {
+            for (j, write) in self.operations[i].writes.stream().enumerate() {
+                let SlotWrite::Assign { path, clear, .. } = &*write else {
                     continue;
                 };
-                if clear {
-                    let later = (Bound::Excluded(&path), Bound::Unbounded);
+                if *clear {
+                    let later = (Bound::Excluded(path), Bound::Unbounded);
                     while let Some((below, _)) = kept.range::<Path, _>(later).next()
                         && below.as_bytes().starts_with(path.as_bytes())
                     {
@@ -396,23 +383,32 @@ impl Entry {
                         gone.extend(kept.remove(&below));
                     }
                 }
-                match kept.get(&path) {
-                    None => {
-                        kept.insert(path, (i, j));
-                    }
-                    Some(&(first, at)) => {
-                        gone.insert((i, j));
-                        self.operations[first].writes[at]
-                            .become_later(content, clear, births, keeps);
-                    }
+                let Some(first) = kept.get(path) else {
+                    kept.insert(path.clone(), (i, j));
+                    continue;
+                };
+                gone.insert((i, j));
+                match last.get_mut(first) {
+                    Some(earlier) => earlier.become_later(write.into_owned()),
+                    None => drop(last.insert(*first, Box::new(write.into_owned()))),
                 }
             }
         }
+        drop(kept);
         for &i in operations {
-            let mut j = 0..;
-            self.operations[i]
-                .writes
-                .retain(|_| j.next().is_none_or(|j| !gone.contains(&(i, j))));
+            let own = (i, 0)..(i + 1, 0);
+            if gone.range(own.clone()).next().is_none() && last.range(own).next().is_none() {
+                continue;
+            }
+            let mut j: usize = 0;
+            self.operations[i].writes.edit(|write| {
+                let place: (usize, usize) = (i, j);
+                j += 1;
+                if let Some(later) = last.remove(&place) {
+                    write.become_later(*later);
+                }
+                !gone.contains(&place)
+            });
         }
         !gone.is_empty()
     }
@@ -457,25 +453,20 @@ impl SlotWrite {
         }
     }
 
-    fn become_later(
-        &mut self,
-        later: Content,
-        clears: bool,
-        later_births: Births,
-        later_keeps: Keeps,
-    ) {
-        if let SlotWrite::Assign {
-            content,
-            clear,
-            births,
-            keeps,
-            ..
-        } = self
+    /// Takes the version of a later assignment to the same slot.
+    fn become_later(&mut self, mut later: SlotWrite) {
+        if let (
+            SlotWrite::Assign { clear, creates, .. },
+            SlotWrite::Assign {
+                clear: later_clear,
+                creates: later_creates,
+                ..
+            },
+        ) = (&*self, &mut later)
         {
-            *births = later_births;
-            *keeps = later_keeps;
-            *content = later;
-            *clear |= clears;
+            *later_clear |= *clear;
+            *later_creates = *creates;
+            *self = later;
         }
     }
 
@@ -660,6 +651,21 @@ mod tests {
             assert!(settled.settle(), "{given:?}");
             assert_eq!(settled, of(expected), "{given:?}");
             assert!(!settled.settle(), "{given:?}");
+        }
+    }
+
+    #[test]
+    fn packed_writes_settle_alike_without_being_decoded() {
+        let many = "=. a=1 b=1 c=. c/x=1 d=1 e=1 f=1";
+        for later in ["=. a=2", "=. !c=2 g=1", "g=1", many] {
+            let mut decoded = entry(&[many, later, "a=3"].map(|w| operation("k", w)));
+            let mut packed = decoded.clone();
+            packed.operations[0].writes.pack();
+            // A clone shares the writes that its original has decoded.
+            let shared = packed.operations[0].writes.clone();
+            assert!(decoded.settle() && packed.settle());
+            assert_eq!(packed, decoded, "{later}");
+            assert!(!shared.is_decoded() && !packed.operations[0].writes.is_decoded());
         }
     }
 

@@ -3,6 +3,7 @@
 //! Invariant: packed bytes are a run of valid `writes` fields of an operation's message.
 
 use std::borrow::Cow;
+use std::convert::Infallible;
 use std::fmt;
 use std::ops::{Deref, DerefMut};
 use std::sync::{Arc, OnceLock};
@@ -142,6 +143,17 @@ impl SlotWrites {
         Ok(changed)
     }
 
+    /// Changes each write, and removes those for which `keep` returns `false`. Packed writes stay packed, and others are not copied.
+    pub(crate) fn edit(&mut self, mut keep: impl FnMut(&mut SlotWrite) -> bool) {
+        if self.packed.is_none() {
+            return self.decoded.retain_mut(keep);
+        }
+        let Ok(edited) = self.flat_map(|mut write: SlotWrite| {
+            Ok::<Option<SlotWrite>, Infallible>(keep(&mut write).then_some(write))
+        });
+        *self = edited;
+    }
+
     /// Adds writes at both ends. Packed writes stay packed.
     pub fn surround(&mut self, before: Option<SlotWrite>, after: Vec<SlotWrite>) {
         let own = std::mem::take(self);
@@ -250,6 +262,11 @@ impl SlotWrites {
         if let [Some(first), Some(last)] = ends {
             *self = SlotWrites::from_packed(bytes, more.count, Contents::UNKNOWN, first, last);
         }
+    }
+
+    #[cfg(test)]
+    pub(crate) fn is_decoded(&self) -> bool {
+        (self.packed.as_ref()).is_none_or(|packed| packed.unpacked.get().is_some())
     }
 
     pub(crate) fn packed_bytes(&self) -> Option<&Bytes> {
