@@ -11,7 +11,7 @@ use atoll_core::{Dot, ReplicaId, Timestamp, VersionVector, wire};
 use atoll_node_host::memory::{MemoryBudget, Pool};
 use atoll_store::engine::HUGE_VALUE_BYTES;
 use atoll_store::log::LogReader;
-use atoll_store::{Arrival, Region};
+use atoll_store::{Arrival, ArrivalHeader, Region};
 
 /// Larger entries have a header.
 pub const LARGE_BYTES: usize = 1 << 20;
@@ -69,18 +69,23 @@ impl LargeEntries {
     }
 
     pub(crate) fn add(&self, arrival: &Arrival) {
-        if arrival.frame.len() <= LARGE_BYTES {
+        if arrival.frame.len() > LARGE_BYTES
+            && let Ok((time, _)) = wire::decode_stamp(&arrival.frame)
+        {
+            self.add_header(arrival.header(time));
+        }
+    }
+
+    pub(crate) fn add_header(&self, arrival: ArrivalHeader) {
+        if arrival.bytes <= LARGE_BYTES {
             return;
         }
-        let Ok((time, _)) = wire::decode_stamp(&arrival.frame) else {
-            return;
-        };
         let header = Header {
             index: arrival.index,
             dot: arrival.dot,
             sender: arrival.sender,
-            time,
-            bytes: arrival.frame.len(),
+            time: arrival.time,
+            bytes: arrival.bytes,
             waits_since: None,
         };
         let mut headers = self.headers();

@@ -196,6 +196,7 @@ impl Published {
         let Group {
             outcomes,
             arrivals,
+            spilled,
             conflicts,
             databases,
             pushed,
@@ -251,6 +252,9 @@ impl Published {
                 self.large.reset(region);
             }
             if region.recovery().copying.is_none() {
+                for header in spilled {
+                    self.large.add_header(header);
+                }
                 for arrival in &arrivals {
                     self.large.add(arrival);
                 }
@@ -453,9 +457,10 @@ impl Tail {
 
 #[cfg(test)]
 mod tests {
-    use atoll_core::{ReplicaId, StoreId};
+    use atoll_core::intent::{Action, Intent};
+    use atoll_core::{CollectionSpec, DataType, Policy, ReplicaId, StoreId, UpdateDelete, Value};
     use atoll_store::engine::MemoryEngine;
-    use atoll_store::{Command, Identity};
+    use atoll_store::{Command, Identity, Request};
 
     use super::*;
 
@@ -489,9 +494,7 @@ mod tests {
         }
     }
 
-    /// A value with an older vector would give its reader a context that has not seen it.
-    #[test]
-    fn a_read_without_a_snapshot_counts_only_between_commits() {
+    fn region() -> Region {
         let engine = Arc::new(MemoryEngine::new());
         let identity = Identity {
             store: StoreId(1),
@@ -499,7 +502,47 @@ mod tests {
             replica: ReplicaId(1),
         };
         Region::form(&*engine, &identity).unwrap();
-        let mut region = Region::open(engine).unwrap().unwrap();
+        Region::open(engine).unwrap().unwrap()
+    }
+
+    #[test]
+    fn a_large_entry_has_a_header_although_its_group_spilled_it() {
+        let (mut region, now) = (region(), Timestamp(1));
+        region.set_memory(1 << 20);
+        let published = Published::new(&region, Arc::new(Metrics::off()));
+        let spec = CollectionSpec {
+            name: "c".parse().unwrap(),
+            data_type: DataType::Register,
+            policy: Policy::LastWriterWins,
+            update_delete: UpdateDelete::UpdateWins,
+            rules: Default::default(),
+        };
+        let put = |digits: usize| {
+            let action = Action::Put(Value::json(format!("\"{}\"", "1".repeat(digits))));
+            let intent =
+                |key: &str| Intent::new(spec.name.clone(), key.parse().unwrap(), action.clone());
+            Request::new(vec![intent("a"), intent("b")])
+        };
+        let requests = vec![put(600_000), put(1), put(1)];
+        let collections = vec![spec];
+        for command in [
+            Command::Announce { now },
+            Command::Configure { collections },
+            Command::Write { now, requests },
+        ] {
+            published.begin_change();
+            let group = region.apply(&[command], bytes::Bytes::new()).unwrap();
+            assert!(group.arrivals.iter().all(|one| one.index != 2));
+            published.publish(&region, group);
+        }
+        assert_eq!(region.applied().arrival, 4);
+        assert_eq!(published.large.first_from(1).map(|one| one.index), Some(2));
+    }
+
+    /// A value with an older vector would give its reader a context that has not seen it.
+    #[test]
+    fn a_read_without_a_snapshot_counts_only_between_commits() {
+        let mut region = region();
         let published = Published::new(&region, Arc::new(Metrics::off()));
         let entries_seen = || {
             published

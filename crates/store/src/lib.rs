@@ -56,6 +56,6 @@ mod visible;
 pub use catalog::Catalog;
 pub use command::{Command, Request, Upkeep};
 pub use error::StoreError;
-pub use records::arrival::Arrival;
+pub use records::arrival::{Arrival, ArrivalHeader};
 pub use records::identity::Identity;
 pub use region::{Group, Outcome, Output, Region, Written};

@@ -4,7 +4,7 @@
 
 use bytes::Bytes;
 
-use atoll_core::{Dot, ReplicaId};
+use atoll_core::{Dot, ReplicaId, Timestamp};
 
 use super::{BadRecord, FORMAT, damaged, log_index, number};
 use crate::engine::{Batch, Family, Read};
@@ -24,6 +24,35 @@ pub struct Arrival {
     pub sender: Option<ReplicaId>,
     /// Its frame.
     pub frame: Bytes,
+}
+
+/// An [`Arrival`] without its frame.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ArrivalHeader {
+    /// See [`Arrival::index`].
+    pub index: u64,
+    /// See [`Arrival::dot`].
+    pub dot: Dot,
+    /// See [`Arrival::sender`].
+    pub sender: Option<ReplicaId>,
+    /// The entry's time.
+    pub time: Timestamp,
+    /// The length of the frame.
+    pub bytes: usize,
+}
+
+impl Arrival {
+    /// The header, given the entry's time.
+    #[must_use]
+    pub fn header(&self, time: Timestamp) -> ArrivalHeader {
+        ArrivalHeader {
+            index: self.index,
+            dot: self.dot,
+            sender: self.sender,
+            time,
+            bytes: self.frame.len(),
+        }
+    }
 }
 
 /// The key of an arrival.

@@ -504,7 +504,8 @@ impl Work<'_> {
         let (mut batch, last) = (Batch::new(), arrivals.len() - 1);
         for spilled in arrivals.drain(..last) {
             arrival::write(&spilled, &mut batch);
-            let (_, returned) = wire::decode_stamp(&spilled.frame)?;
+            let (time, returned) = wire::decode_stamp(&spilled.frame)?;
+            self.group.spilled.push(spilled.header(time));
             if let Some(dot) = returned.filter(|dot| *dot != spilled.dot) {
                 batch.put(
                     Family::Log,

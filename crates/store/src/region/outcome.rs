@@ -9,7 +9,7 @@ use atoll_core::text::Notice;
 use atoll_core::{CollectionName, Dot, Key, Timestamp, VersionVector};
 
 use super::{ConflictCounts, NotChanged};
-use crate::records::arrival::Arrival;
+use crate::records::arrival::{Arrival, ArrivalHeader};
 
 /// What became of one command.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -134,6 +134,8 @@ pub struct Group {
     pub outcomes: Vec<Outcome>,
     /// The entries that it added, in order of arrival. Only the last ones, if they did not all fit into memory.
     pub arrivals: Vec<Arrival>,
+    /// The entries before those in `arrivals`.
+    pub spilled: Vec<ArrivalHeader>,
     /// New and resolved conflicts.
     pub conflicts: ConflictCounts,
     /// The databases that changed, in collections of type Revisions.
