@@ -346,14 +346,20 @@ impl hyper::service::Service<http::Request<Incoming>> for Requests {
 }
 
 /// One request to a node that is still starting. As later on, its body is read to the end and no cache keeps the answer.
+///
+/// # Errors
+/// For an `EventSource` of another origin. It reconnects after a broken request, but not after a response without CORS headers.
 pub async fn answer_while_starting(
     mut router: Router,
     request: http::Request<Incoming>,
-) -> Result<axum::response::Response, Infallible> {
+) -> io::Result<axum::response::Response> {
     let is_event_source = crate::event_source::subscribes(&request);
-    let mut response = router
+    if is_event_source && request.headers().contains_key(http::header::ORIGIN) {
+        return Err(io::ErrorKind::ConnectionAborted.into());
+    }
+    let Ok(mut response) = router
         .call(unread::read_to_end(request, None, BODY_TIMEOUT))
-        .await?;
+        .await;
     if is_event_source {
         crate::event_source::invite_retry(&mut response);
     }

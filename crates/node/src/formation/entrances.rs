@@ -192,22 +192,33 @@ mod tests {
             clients: None,
             nodes: (&listener, &door),
         };
-        let probe = move |path: &'static str| -> [u8; 12] {
-            let (mut stream, mut status) = (TcpStream::connect(address).unwrap(), [0_u8; 12]);
+        let probe = move |(path, headers): (&str, &str)| -> String {
+            let (mut stream, mut status) = (TcpStream::connect(address).unwrap(), String::new());
             stream
                 .set_read_timeout(Some(Duration::from_secs(60)))
                 .unwrap();
-            let request = format!("GET {path} HTTP/1.1\r\nhost: {address}\r\n\r\n");
+            let request = format!("GET {path} HTTP/1.1\r\nhost: {address}\r\n{headers}\r\n");
             stream.write_all(request.as_bytes()).unwrap();
-            stream.read_exact(&mut status).unwrap();
+            stream.take(12).read_to_string(&mut status).unwrap();
             status
         };
-        let replay: BoxFuture<'static, Result<[[u8; 12]; 2], String>> = Box::pin(async move {
-            Ok(tokio::task::block_in_place(|| {
-                ["/healthz", "/readyz"].map(probe)
-            }))
+        let replay: BoxFuture<'static, Result<[String; 4], String>> = Box::pin(async move {
+            let requests = [
+                ("/healthz", ""),
+                ("/readyz", ""),
+                ("/v1/changes", "accept: text/event-stream\r\n"),
+                (
+                    "/v1/changes",
+                    "accept: text/event-stream\r\norigin: http://page.test\r\n",
+                ),
+            ];
+            Ok(tokio::task::block_in_place(|| requests.map(probe)))
         });
         let statuses = Box::pin(entrances.answer_during(replay)).await.unwrap();
-        assert_eq!(statuses, [*b"HTTP/1.1 200", *b"HTTP/1.1 503"]);
+        // The last two let an `EventSource` reconnect.
+        assert_eq!(
+            statuses,
+            ["HTTP/1.1 200", "HTTP/1.1 503", "HTTP/1.1 200", ""]
+        );
     }
 }
