@@ -1,11 +1,15 @@
 //! Request bodies: bounded in size, in time and in the memory that all of them may take.
 
+use std::convert::Infallible;
 use std::ops::Deref;
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::task::{Context, Poll};
 
 use axum::body::Body;
 use bytes::{Bytes, BytesMut};
-use http_body::Body as _;
-use http_body_util::BodyExt;
+use http_body::{Body as _, Frame, SizeHint};
+use http_body_util::{BodyExt, Full};
 
 use atoll_api::http::{Reason, media_type};
 use atoll_node_host::memory::{Pool, Reservation, write_bytes};
@@ -26,12 +30,51 @@ const AHEAD_BYTES: usize = 1 << 20;
 pub struct Held {
     bytes: Bytes,
     share: Option<Reservation>,
+    /// Keeps the share if a handler ignores the body.
+    lent: Option<LentShare>,
+}
+
+type LentShare = Arc<Mutex<Option<Reservation>>>;
+
+/// See [`Held::lend`].
+struct Lent {
+    body: Full<Bytes>,
+    share: Option<LentShare>,
+}
+
+impl http_body::Body for Lent {
+    type Data = Bytes;
+    type Error = Infallible;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+        if let Some(share) = self.share.take() {
+            *share.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        }
+        Pin::new(&mut self.body).poll_frame(cx)
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
 }
 
 impl Held {
-    /// Returns the memory to the budget, before the body is passed to a handler that reserves it again.
-    pub fn release(&mut self) {
-        drop(self.share.take());
+    /// A copy for a handler. The reservation ends when the handler reads the copy, and thereby reserves the memory again.
+    pub fn lend(&mut self) -> Body {
+        if let Some(share) = self.share.take() {
+            self.lent = Some(Arc::new(Mutex::new(Some(share))));
+        }
+        Body::new(Lent {
+            body: Full::new(self.bytes.clone()),
+            share: self.lent.clone(),
+        })
     }
 
     /// Extends the reservation of a JSON body like [`Http::tree_share`]. Unlike that, it does not compete with the uploads that wait
@@ -223,6 +266,28 @@ impl<'a> Reading<'a> {
         Held {
             bytes,
             share: self.share.take(),
+            lent: None,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use atoll_node_host::memory::MemoryBudget;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_lent_body_stays_reserved_until_the_handler_reads_it() {
+        let budget = MemoryBudget::default();
+        let mut held = Held {
+            bytes: Bytes::from("body"),
+            share: Some(budget.charge(Pool::Clients, 4)),
+            lent: None,
+        };
+        drop(held.lend());
+        assert_eq!(budget.reserved_bytes(Pool::Clients), 4);
+        assert_eq!(held.lend().collect().await.unwrap().to_bytes(), "body");
+        assert_eq!(budget.reserved_bytes(Pool::Clients), 0);
     }
 }

@@ -16,7 +16,6 @@
 use std::convert::Infallible;
 use std::task::{Context, Poll};
 
-use axum::body::Body;
 use axum::extract::{MatchedPath, Request};
 use axum::response::{IntoResponse, Response};
 use futures_util::future::{BoxFuture, Either};
@@ -200,8 +199,7 @@ impl Handling<'_> {
             let given_up = |refused| if may_stand { unknown() } else { refused };
             let lost = match self.place().await.map_err(given_up)? {
                 Place::Here => {
-                    body.release();
-                    let request = Request::from_parts(parts.clone(), Body::from(body.clone()));
+                    let request = Request::from_parts(parts.clone(), body.lend());
                     let Ok(response) = here.call(request).await;
                     if self.speaks_too_soon(&response) {
                         return Err(given_up(not_whole()));
