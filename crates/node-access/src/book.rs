@@ -16,9 +16,12 @@ use atoll_api::manifest::Moment;
 use crate::jwt::{self, Jwk};
 use crate::local_keys::LocalKeys;
 use crate::records::{
-    ISSUERS, IssuerRecord, KEYS, KeysRecord, LogPosition, PASSWORDS, PasswordRecord, REVOKED,
+    Edit, ISSUERS, IssuerRecord, KEYS, KeysRecord, LogPosition, PASSWORDS, PasswordRecord, REVOKED,
     SETTINGS, Settings, TOKENS, TokenRecord, USERS, UserRecord, token_key,
 };
+
+/// What a record takes beside its key and values.
+const RECORD_OVERHEAD_BYTES: usize = 128;
 
 /// The values of a key's versions; a delete has none.
 type Versions = Box<[Option<Box<[u8]>>]>;
@@ -26,6 +29,8 @@ type Versions = Box<[Option<Box<[u8]>>]>;
 #[derive(Clone, Default)]
 pub struct Book {
     records: BTreeMap<Box<str>, Versions>,
+    /// The memory of `records`.
+    bytes: usize,
     is_closed: bool,
     /// Those that no version removes.
     users: usize,
@@ -53,6 +58,7 @@ pub(crate) struct Account {
 /// An issuer whose versions agree.
 pub struct Trusted {
     pub name: String,
+    /// Its inline key set, if any, is null.
     pub issuer: IssuerDefinition,
     pub keys: Vec<Jwk>,
 }
@@ -72,6 +78,7 @@ impl Book {
     /// Takes a key as it stands now.
     pub fn set(&mut self, key: &str, versions: &[Option<Bytes>]) {
         self.index(key, false);
+        self.bytes -= self.record_bytes(key);
         let kept = versions.iter().map(|value| value.as_deref().map(Box::from));
         // Of a token that is deleted, nothing has to be known.
         if versions.is_empty() || (key.starts_with(TOKENS) && versions.contains(&None)) {
@@ -79,7 +86,26 @@ impl Book {
         } else {
             self.records.insert(key.into(), kept.collect());
         }
+        self.bytes += self.record_bytes(key);
         self.index(key, true);
+    }
+
+    fn record_bytes(&self, key: &str) -> usize {
+        self.records.get(key).map_or(0, |versions| {
+            let values: usize = versions.iter().flatten().map(|value| value.len()).sum();
+            RECORD_OVERHEAD_BYTES + key.len() + values
+        })
+    }
+
+    /// The memory of all records after `edits`, or `None` if it does not grow.
+    pub fn grown_bytes(&self, edits: &[Edit]) -> Option<usize> {
+        let old: usize = edits.iter().map(|edit| self.record_bytes(&edit.key)).sum();
+        let new: usize = (edits.iter())
+            .filter_map(|edit| {
+                Some(RECORD_OVERHEAD_BYTES + edit.key.len() + edit.value.as_ref()?.len())
+            })
+            .sum();
+        (new > old).then(|| self.bytes + new - old)
     }
 
     /// Adds what follows from a key, or takes it away.
@@ -299,7 +325,7 @@ impl Book {
         }
     }
 
-    pub(crate) fn trusted(&self, name: &str) -> Option<Trusted> {
+    pub fn trusted(&self, name: &str) -> Option<Trusted> {
         let issuer = self
             .agreed::<IssuerRecord>(&format!("{ISSUERS}{name}"))?
             .issuer?;
@@ -309,7 +335,7 @@ impl Book {
         };
         Some(Trusted {
             name: name.to_owned(),
-            issuer,
+            issuer: without_key_set(issuer),
             keys,
         })
     }
@@ -328,12 +354,13 @@ impl Book {
         common.unwrap_or_default()
     }
 
-    /// The concurrent definitions of an issuer, without removals.
+    /// The concurrent definitions of an issuer, without removals. Their inline key sets are null.
     pub(crate) fn issuer_versions(&self, name: &str) -> Vec<IssuerDefinition> {
         let records = self.versions::<IssuerRecord>(&format!("{ISSUERS}{name}"));
         records
             .into_iter()
             .filter_map(|record| record?.issuer)
+            .map(without_key_set)
             .collect()
     }
 
@@ -343,26 +370,28 @@ impl Book {
             .collect()
     }
 
-    /// Also those that only some of their versions remove.
-    pub fn issuers(&self) -> Vec<StoredIssuer> {
-        let shown = |name: &str| {
-            let records = self.versions::<IssuerRecord>(&format!("{ISSUERS}{name}"));
-            let (last, trusted) = (
-                records
-                    .into_iter()
-                    .flatten()
-                    .rfind(|one| one.issuer.is_some())?,
-                self.trusted(name),
-            );
-            let mut stored = StoredIssuer::default();
-            name.clone_into(&mut stored.name);
-            stored.keys = trusted.as_ref().map_or(0, |one| one.keys.len());
-            stored.issuer = trusted.map(|one| one.issuer);
-            stored.managed_by = last.managed_by;
-            Some(stored)
-        };
-        self.names(ISSUERS, "").filter_map(shown).collect()
+    /// Also one that only some of its versions remove.
+    pub fn issuer(&self, name: &str) -> Option<StoredIssuer> {
+        let key: String = format!("{ISSUERS}{name}");
+        let records = self.versions::<IssuerRecord>(&key).into_iter().flatten();
+        let mut stored = StoredIssuer::default();
+        stored.managed_by = records.rev().find(|one| one.issuer.is_some())?.managed_by;
+        name.clone_into(&mut stored.name);
+        stored.keys = self.trusted(name).map_or(0, |one| one.keys.len());
+        stored.issuer = self.agreed::<IssuerRecord>(&key).and_then(|one| one.issuer);
+        Some(stored)
     }
+
+    /// Parses one issuer at a time.
+    pub fn issuers(&self) -> impl Iterator<Item = StoredIssuer> {
+        self.names(ISSUERS, "").filter_map(|name| self.issuer(name))
+    }
+}
+
+/// A parsed key set can take 90 times its size, so lists of issuers omit it.
+fn without_key_set(mut issuer: IssuerDefinition) -> IssuerDefinition {
+    issuer.jwks = issuer.jwks.map(|_| serde_json::Value::Null);
+    issuer
 }
 
 /// The values of the rows `KEY\0VALUE`.

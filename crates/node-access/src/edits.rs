@@ -366,12 +366,8 @@ impl Book {
         if let Some(given) = &issuer.jwks {
             jwt::keys(given).map_err(|why| invalid(format!("jwks: {why}")))?;
         }
-        let all = self.issuers();
-        let was = all
-            .iter()
-            .find(|one| one.name == name)
-            .map(|one| &one.managed_by);
-        if was.is_none() && all.len() >= ISSUERS_MAX {
+        let was: Option<Option<String>> = self.issuer(name).map(|one| one.managed_by);
+        if was.is_none() && self.issuers().count() >= ISSUERS_MAX {
             return Err(NoAccess::new(
                 Reason::TooLarge,
                 format!("the store has reached its limit of {ISSUERS_MAX} issuers"),
@@ -379,7 +375,7 @@ impl Book {
         }
         let record = IssuerRecord {
             issuer: Some(issuer),
-            managed_by: manager(name, was, author)?,
+            managed_by: manager(name, was.as_ref(), author)?,
         };
         bounded(Edit::put(format!("{ISSUERS}{name}"), &record))
     }

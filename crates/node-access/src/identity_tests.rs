@@ -109,6 +109,37 @@ fn authenticate(book: &Book, issuer: &str, claims: &Value) -> Option<Standing> {
 }
 
 #[test]
+fn lists_of_issuers_hold_no_parsed_key_sets() {
+    let book = staffed();
+    assert!(
+        book.issuer("a")
+            .unwrap()
+            .issuer
+            .unwrap()
+            .jwks
+            .is_some_and(|set| !set.is_null())
+    );
+    assert_eq!(book.all_trusted()[0].issuer.jwks, Some(Value::Null));
+    assert_eq!(book.issuer_versions("a")[0].jwks, Some(Value::Null));
+    assert!(!book.all_trusted()[0].keys.is_empty());
+}
+
+#[test]
+fn only_an_edit_that_adds_bytes_grows_the_records() {
+    let mut book = Book::default();
+    let edit = |name: &str, bytes: usize| {
+        let (key, value) = (format!("other/{name}"), Some(vec![b' '; bytes].into()));
+        vec![Edit { key, value }]
+    };
+    let first = book.grown_bytes(&edit("a", 1000)).unwrap();
+    apply(&mut book, edit("a", 5000));
+    apply(&mut book, edit("a", 1000));
+    assert_eq!(book.grown_bytes(&edit("a", 1000)), None);
+    assert_eq!(book.grown_bytes(&edit("a", 1001)), Some(first + 1));
+    assert_eq!(book.grown_bytes(&edit("b", 1000)), Some(2 * first));
+}
+
+#[test]
 fn a_declaration_is_rejected_exactly_if_it_adds_an_overlap() {
     for (settings, keys, fields, is_accepted) in [
         (json!({}), "{subject}/", everybody_of("b"), false),

@@ -1,10 +1,13 @@
 //! `/v1/access`: whether the store is closed, its users, their tokens and passwords, and issuers.
 
+use std::collections::BTreeMap;
+
 use axum::extract::{Path, Request};
 use bytes::Bytes;
 use http::StatusCode;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Map, Value};
 
 use atoll_api::access::{AccessChange, ExplainRequest, RECORD_BYTES_MAX, StoredIssuer, UserSpec};
@@ -246,30 +249,27 @@ pub(super) async fn replace_cookie_keys(http: V1, request: Request) -> Answer {
 
 pub(super) async fn list_issuers(http: V1, request: Request) -> Answer {
     query::none(request.uri())?;
-    let issuers = readable_issuers(&http, &request)?;
-    reply::json(StatusCode::OK, &serde_json::json!({ "issuers": issuers }))
+    let issuers: Result<Vec<Box<RawValue>>, _> = (http.data())
+        .issuers(|one| to_raw_value(&readable(one, &request)))?
+        .into_iter()
+        .collect();
+    let issuers = issuers.map_err(|error| Refused::new(Reason::Internal, error.to_string()))?;
+    reply::json(StatusCode::OK, &BTreeMap::from([("issuers", issuers)]))
 }
 
 /// The Rust client of 0.3.0 rejects an issuer with unknown fields.
-fn readable_issuers(http: &V1, request: &Request) -> Result<Vec<StoredIssuer>, Refused> {
-    let mut issuers = http.data().issuers()?;
+fn readable(mut stored: StoredIssuer, request: &Request) -> StoredIssuer {
     let release = compat::release(request.headers());
     if Program::new(Document::Issuer, release, &Value::Null).is_outdated() {
-        for issuer in issuers.iter_mut().filter_map(|one| one.issuer.as_mut()) {
-            *issuer = issuer.basic().into();
-        }
+        stored.issuer = stored.issuer.map(|issuer| issuer.basic().into());
     }
-    Ok(issuers)
+    stored
 }
 
 pub(super) async fn get_issuer(http: V1, Path(name): Path<String>, request: Request) -> Answer {
     query::none(request.uri())?;
-    found(
-        "issuer",
-        readable_issuers(&http, &request)?
-            .into_iter()
-            .find(|one| one.name == name),
-    )
+    let issuer: Option<StoredIssuer> = http.data().issuer(&name)?;
+    found("issuer", issuer.map(|one| readable(one, &request)))
 }
 
 pub(super) async fn put_issuer(http: V1, Path(name): Path<String>, request: Request) -> Answer {
@@ -280,10 +280,7 @@ pub(super) async fn put_issuer(http: V1, Path(name): Path<String>, request: Requ
         return Err(invalid("name: does not match the issuer name in the URL"));
     }
     let issuer = asked.complete(Document::Issuer, fields, || {
-        let mut issuers = http.data().issuers()?.into_iter();
-        Ok(issuers
-            .find(|one| one.name == name)
-            .and_then(|one| one.issuer))
+        Ok(http.data().issuer(&name)?.and_then(|one| one.issuer))
     })?;
     done(
         &http,

@@ -154,11 +154,8 @@ impl Data {
 
     /// Fetches an issuer's keys, and writes them if they have changed. What cannot be fetched changes nothing.
     pub(super) async fn fetch(&self, name: &str) {
-        let all = self.access().book().all_trusted();
-        let Some(trusted) = all
-            .into_iter()
-            .find(|one| one.name == name && one.issuer.jwks.is_none())
-        else {
+        let trusted: Option<Trusted> = self.access().book().trusted(name);
+        let Some(trusted) = trusted.filter(|one| one.issuer.jwks.is_none()) else {
             self.fetches().remove(name);
             return;
         };

@@ -14,6 +14,9 @@ use atoll_node_access::{Author, Book, Edit, Minting, NoAccess, Shown};
 use crate::commit::{Receipt, Write};
 use crate::{Data, DataError};
 
+/// Access records may take a sixth of the memory limit, so a region with half that limit can hold them too.
+const LIMIT_PER_RECORD_BYTE: usize = 6;
+
 /// How a change is made.
 #[derive(Clone, Default)]
 pub struct Change {
@@ -38,7 +41,7 @@ impl Data {
     pub fn access_state(&self) -> Result<AccessState, DataError> {
         let mut state = AccessState::default();
         self.read_users(|book| {
-            (state.users, state.issuers) = (book.user_count(), book.issuers().len());
+            (state.users, state.issuers) = (book.user_count(), book.issuers().count());
         })?;
         let status = self.access().status();
         (state.closed, state.closed_by_config) = (status.closed, status.closed_by_config);
@@ -70,12 +73,33 @@ impl Data {
             .user(name, self.node().host().clock.wall_ms()))
     }
 
-    pub fn issuers(&self) -> Result<Vec<StoredIssuer>, DataError> {
-        let mut issuers = self.read_users(Book::issuers)?;
-        for one in &mut issuers {
-            one.problem = self.problem_of(&one.name);
+    pub fn issuer(&self, name: &str) -> Result<Option<StoredIssuer>, DataError> {
+        let issuer: Option<StoredIssuer> = self.read_users(|book| book.issuer(name))?;
+        Ok(issuer.map(|one| self.with_problem(one)))
+    }
+
+    /// What `show` makes of each issuer. All of them together can be too large to keep parsed.
+    pub fn issuers<T>(&self, show: impl Fn(StoredIssuer) -> T) -> Result<Vec<T>, DataError> {
+        let shown = |one: StoredIssuer| show(self.with_problem(one));
+        self.read_users(|book| book.issuers().map(shown).collect())
+    }
+
+    fn with_problem(&self, mut issuer: StoredIssuer) -> StoredIssuer {
+        issuer.problem = self.problem_of(&issuer.name);
+        issuer
+    }
+
+    /// Every node keeps all records in memory. Logins, revocations and removals skip this check.
+    fn check_growth(&self, book: &Book, edits: &[Edit]) -> Result<(), NoAccess> {
+        let needed: usize = book.grown_bytes(edits).unwrap_or(0) * LIMIT_PER_RECORD_BYTE;
+        if (self.memory().plan().limit_bytes).is_some_and(|limit| needed > limit) {
+            let detail: String = format!(
+                "the users, tokens and issuers need nodes with at least {} MiB of memory; remove some, or raise the memory limit",
+                needed.div_ceil(1 << 20)
+            );
+            return Err(NoAccess::new(Reason::TooLarge, detail));
         }
-        Ok(issuers)
+        Ok(())
     }
 
     fn read_users<T>(&self, read: impl FnOnce(&Book) -> T) -> Result<T, DataError> {
@@ -127,6 +151,7 @@ impl Data {
         let author = author(&by, manager.as_deref());
         self.edit_users(how, |book| {
             let edits = book.put_user(name, spec.clone(), author)?;
+            self.check_growth(book, &edits)?;
             if self.rejects_overlaps() {
                 book.check_user_overlaps(name, &spec)?;
             }
@@ -155,7 +180,9 @@ impl Data {
             if self.rejects_overlaps() {
                 book.check_token_overlaps(name)?;
             }
-            book.add_token(name, minting)
+            let (edits, new) = book.add_token(name, minting)?;
+            self.check_growth(book, &edits)?;
+            Ok((edits, new))
         })
         .await
     }
@@ -174,7 +201,9 @@ impl Data {
             if self.rejects_overlaps() {
                 book.check_token_overlaps(name)?;
             }
-            book.import_token(name, token, minting)
+            let (edits, new) = book.import_token(name, token, minting)?;
+            self.check_growth(book, &edits)?;
+            Ok((edits, new))
         })
         .await
     }
@@ -278,6 +307,7 @@ impl Data {
         let receipt = self
             .edit_users(how, |book| {
                 let edits = book.put_issuer(name, issuer.clone(), author)?;
+                self.check_growth(book, &edits)?;
                 if self.rejects_overlaps() {
                     book.check_issuer_overlaps(name, &issuer)?;
                 }
