@@ -55,6 +55,18 @@ pub struct Merged {
     pub value: Value,
 }
 
+impl Merged {
+    /// About the bytes that this takes in a command.
+    #[must_use]
+    pub fn size(&self) -> usize {
+        let media: usize = self.value.media.as_ref().map_or(0, |media| media.len());
+        16 * (2 + self.point.iter().count())
+            + self.path.as_bytes().len()
+            + self.value.data.len()
+            + media
+    }
+}
+
 /// What the origin of an operation knows beside it.
 #[derive(Debug, Clone, Copy)]
 pub struct Origin<'a> {

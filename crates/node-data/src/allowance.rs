@@ -6,7 +6,8 @@ use atoll_core::extent::REMOVALS_MEMORY_MAX;
 use atoll_core::types::mixed::Batch;
 use atoll_core::{Allowance, Level};
 use atoll_node_host::memory::{
-    MemoryBudget, MemoryError, Pool, Reservation, STANDARD_BYTES, with_margin, without_margin,
+    MemoryBudget, MemoryError, Pool, Reservation, STANDARD_BYTES, shared_bytes, with_margin,
+    without_margin,
 };
 use atoll_node_host::tasks::Tasks;
 use atoll_store::Request;
@@ -32,20 +33,28 @@ impl Attempts {
     }
 
     /// Sets the allowance of the next attempt. An attempt with a reservation must use [`run_reserved`].
+    ///
+    /// The request itself has reserved `held_bytes` until it ends.
     pub(crate) async fn grant(
         &mut self,
         budget: &MemoryBudget,
         level: Level,
         request: &mut Request,
+        held_bytes: usize,
     ) -> Result<Option<Reservation>, MemoryError> {
         let first: Option<usize> = budget.first_allowance_bytes();
         request.allowance = first.map(Allowance::covering).unwrap_or_default();
         let Some(first) = first else {
             return Ok(None);
         };
-        let most: usize = budget.measured_plan().request_bytes_max();
+        // Waiting would never free this memory.
+        let own: usize = held_bytes.saturating_sub(shared_bytes(request.size()));
+        let most: usize = budget
+            .measured_plan()
+            .request_bytes_max()
+            .saturating_sub(own);
         let largest: usize = first + without_margin(most);
-        let available: usize = budget.available_bytes();
+        let available: usize = budget.available_bytes().saturating_sub(own);
         if self.retries == 0 {
             let Some(expected) = expected_above(first, request) else {
                 return Ok(None);
@@ -69,6 +78,9 @@ impl Attempts {
             // The count of removals stops at the allowance, so the error names a limit that suffices for any number of them.
             bytes = bytes.max(with_margin(REMOVALS_MEMORY_MAX.saturating_sub(first)));
         }
+        budget
+            .check(Pool::Apply, bytes + own)
+            .map_err(with_sufficient_limit)?;
         let mut reservation = Box::pin(budget.admit_to_apply(bytes, request.size()))
             .await
             .map_err(with_sufficient_limit)?;
@@ -151,9 +163,22 @@ mod tests {
     ) -> Result<(), MemoryError> {
         let budget = MemoryBudget::new(Plan::new(None, Some(limit_mib * MIB)));
         let _held = budget.charge(Pool::Reads, held_mib * MIB);
+        repeat(&budget, level, 0, write_mib).await
+    }
+
+    /// The request itself holds `own_mib`.
+    async fn repeat(
+        budget: &MemoryBudget,
+        level: Level,
+        own_mib: usize,
+        write_mib: u32,
+    ) -> Result<(), MemoryError> {
+        let own = budget.charge(Pool::Requests, own_mib * MIB);
         let (mut attempts, mut request) = (Attempts::default(), Request::new(Vec::new()));
         loop {
-            let _memory = attempts.grant(&budget, level, &mut request).await?;
+            let _memory = attempts
+                .grant(budget, level, &mut request, own.bytes())
+                .await?;
             if request.allowance.0 >= write_mib {
                 return Ok(());
             }
@@ -173,6 +198,31 @@ mod tests {
         }
         for held_mib in [43, 100, 336] {
             assert_eq!(attempt(512, held_mib, 310).await, Err(MemoryError::Busy));
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_write_on_an_idle_node_never_waits_for_its_own_reservation() {
+        let node = |limit_bytes| MemoryBudget::new(Plan::new(None, Some(limit_bytes)));
+        for own_mib in [10, 50, 130, 300] {
+            for write_mib in (50..=310).step_by(20) {
+                let mut limit_bytes = 512 * MIB;
+                while let Err(error) =
+                    repeat(&node(limit_bytes), Level::NEWEST, own_mib, write_mib).await
+                {
+                    let MemoryError::NodeTooSmall { needed_bytes, .. } = error else {
+                        panic!("{own_mib} and {write_mib} MiB: {error}");
+                    };
+                    assert!(limit_bytes < needed_bytes && needed_bytes <= 1024 * MIB);
+                    limit_bytes = needed_bytes;
+                }
+                let fits = with_margin(write_mib as usize - 48) + own_mib <= 336;
+                assert_eq!(
+                    limit_bytes == 512 * MIB,
+                    fits,
+                    "{own_mib} and {write_mib} MiB"
+                );
+            }
         }
     }
 
@@ -223,7 +273,9 @@ mod tests {
             protocol: Protocol::Resp3,
         };
         let (mut attempts, mut request) = (Attempts::default(), Request::new(batch.intents()));
-        let _memory = attempts.grant(&budget, Level::NEWEST, &mut request).await?;
+        let _memory = attempts
+            .grant(&budget, Level::NEWEST, &mut request, 0)
+            .await?;
         Ok(request.allowance.0)
     }
 

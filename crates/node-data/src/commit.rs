@@ -34,6 +34,8 @@ pub struct Write {
     /// It writes nothing, and its concern is that of this earlier entry.
     pub confirms: Option<Dot>,
     pub script: Option<ScriptStep>,
+    /// The memory that the request has reserved on this node until it ends.
+    pub held_bytes: usize,
     /// [`Data::write`] fills it in.
     pub by: Writer,
 }
@@ -63,6 +65,7 @@ impl Write {
             is_at_home: false,
             confirms: None,
             script: None,
+            held_bytes: 0,
             by: Writer::default(),
         }
     }
@@ -184,6 +187,7 @@ impl Data {
             is_at_home: _,
             confirms,
             ref script,
+            mut held_bytes,
             by: _,
         } = *write;
         self.check_concern(concern)?;
@@ -206,10 +210,15 @@ impl Data {
         };
         self.check_write(request)?;
         let mut request = request.clone();
-        if self.has_functions_for(&request) && !request.is_drop() {
-            request.merged = Box::pin(self.seen_merged(&request)).await?;
+        let _merged_memory = if self.has_functions_for(&request) && !request.is_drop() {
+            let (merged, memory) = Box::pin(self.seen_merged(&request, held_bytes)).await?;
+            request.merged = merged;
+            held_bytes += memory.bytes();
             Box::pin(self.merge_for_conditions(&mut request)).await?;
-        }
+            Some(memory)
+        } else {
+            None
+        };
         let catalog = self.node().catalog();
         request.deletes_expired = catalog.level >= atoll_core::Level::EXPIRED_DELETES
             && self.expiry_in_doubt_since_ms().is_some();
@@ -218,7 +227,7 @@ impl Data {
         }
         // After the locks, because a script waits for this memory while it holds its own.
         let memory = attempts
-            .grant(self.memory(), catalog.level, &mut request)
+            .grant(self.memory(), catalog.level, &mut request, held_bytes)
             .await?
             .map(Arc::new);
         let dry_run_turn = if catalog.level < atoll_core::Level::ALLOWANCES {

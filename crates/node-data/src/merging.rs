@@ -5,6 +5,7 @@ use atoll_core::merge::Merged;
 use atoll_core::permission::Verb;
 use atoll_core::selector::MergedField;
 use atoll_core::state::SlotName;
+use atoll_node_host::memory::{Pool, Reservation, WRITE_COPIES};
 use atoll_store::command::Request;
 use atoll_store::engine::Read;
 use atoll_store::kinds;
@@ -24,6 +25,11 @@ const PREVIEW_CONFLICTS: usize = 100;
 
 /// The merged values that the conditions of one request may add to the Raft log.
 const CONDITION_BYTES_MAX: usize = 4 << 20;
+
+/// The same for the merged values that a request replaces. The command must fit into a Raft message.
+const MERGED_BYTES_MAX: usize = 128 << 20;
+/// A large command has twice the copies of a small one.
+const MERGED_COPIES: usize = 2 * WRITE_COPIES;
 
 /// A key that another policy would show differently.
 pub struct Difference<T> {
@@ -62,8 +68,15 @@ impl Data {
     }
 
     /// The merged values that a request replaces. They are the bases of later merges.
-    pub(super) async fn seen_merged(&self, request: &Request) -> Result<Vec<Merged>, DataError> {
+    ///
+    /// The reservation covers the values until they are committed. The request already holds `held_bytes`.
+    pub(super) async fn seen_merged(
+        &self,
+        request: &Request,
+        held_bytes: usize,
+    ) -> Result<(Vec<Merged>, Reservation), DataError> {
         let (catalog, mut all) = (self.node().catalog(), Vec::new());
+        let (mut memory, mut bytes) = (self.memory().empty(Pool::Clients), 0_usize);
         for (place, intent) in request.intents.iter().enumerate() {
             let writes = !matches!(intent.action, Action::Delete | Action::Check);
             let lens = catalog.lens(&intent.collection);
@@ -74,7 +87,7 @@ impl Data {
             let name = root.clone();
             let read = move |read: &dyn Read| query::slots(read, &name.collection, &name.key);
             let (slots, applied) = self.read_items(1, read, Ok).await?;
-            let _memory = self.hold_slots([&slots])?;
+            let loaded: Reservation = self.hold_slots([&slots])?;
             for (path, slot) in slots.iter().filter(|(path, _)| !lens.spec.indexes(path)) {
                 let Some(seen) = merge::seen(slot, intent.context.as_ref().unwrap_or(&applied))
                 else {
@@ -85,15 +98,28 @@ impl Data {
                     Some(plan) => self.merge_slot(&lens, &at, Some(plan)).await?,
                     None => Ok(None),
                 };
-                all.push(Merged {
+                let mut one = Merged {
                     intent: place,
                     path: at.path,
                     point: seen.point,
                     value: merged.ok().flatten().unwrap_or(seen.newest),
-                });
+                };
+                bytes += one.size();
+                if bytes > MERGED_BYTES_MAX {
+                    let detail = format!(
+                        "the keys have more than {MERGED_BYTES_MAX} bytes of merged values, counted for each operation; split the batch"
+                    );
+                    return Err(Rejection::TooLarge(detail).into());
+                }
+                let needed: usize = MERGED_COPIES * bytes;
+                (self.memory()).check(Pool::Clients, held_bytes + loaded.bytes() + needed)?;
+                memory.resize_or_reject(needed)?;
+                // A slice would keep the whole record in memory.
+                one.value.data = Bytes::copy_from_slice(&one.value.data);
+                all.push(one);
             }
         }
-        Ok(all)
+        Ok((all, memory))
     }
 
     /// Gives selector conditions the merged values that a reader would see.

@@ -143,6 +143,7 @@ pub(super) fn encode_write(write: &Write) -> Bytes {
         is_at_home,
         confirms,
         script,
+        held_bytes: _,
         by,
     } = write;
     let command = Command::Write {
@@ -187,6 +188,7 @@ pub(super) fn decode_write(bytes: Bytes) -> Option<Write> {
         is_at_home: message.is_at_home,
         confirms: message.confirms.map(|it| dot(it.replica, it.seq)),
         script: message.scripts.map(ScriptStep::Run),
+        held_bytes: 0,
         by: Writer {
             proof: message.proof,
             decided_with: message

@@ -29,7 +29,7 @@ use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 
-pub use self::allowance::{AwaitingVotes, Committed, with_margin, without_margin};
+pub use self::allowance::{AwaitingVotes, Committed, shared_bytes, with_margin, without_margin};
 pub use self::backlog::Backlog;
 use self::excess::Excess;
 pub use self::excess::Probe;

@@ -61,7 +61,7 @@ pub(crate) async fn batch(http: V1, request: Request) -> Answer {
             memory = Some(Box::pin(admitted).await?);
         }
     }
-    let _memory: Option<Reservation> = memory;
+    head.held_bytes = memory.as_ref().map_or(0, Reservation::bytes);
     let chosen = choose_key(&http, &mut operations)?;
     head.generates_key = chosen.is_some();
     let intents = |catalog: &Catalog| {

@@ -46,6 +46,8 @@ pub(crate) struct Head {
     pub(crate) reads_at_home: bool,
     /// The route has the store choose the key.
     pub(crate) generates_key: bool,
+    /// The memory that the route has reserved for the body.
+    pub(crate) held_bytes: usize,
 }
 
 impl Head {
@@ -151,6 +153,7 @@ impl Head {
             is_at_home: false,
             confirms: None,
             script: None,
+            held_bytes: self.held_bytes,
             by: atoll_node_data::Writer::default(),
             seen: self.session.into_iter().chain(self.context).collect(),
         }

@@ -152,7 +152,8 @@ impl Request {
     #[must_use]
     pub fn size(&self) -> usize {
         let resolver = self.resolver.as_deref().map_or(0, Message::encoded_len);
-        resolver + self.intents.iter().map(Intent::size).sum::<usize>()
+        let merged: usize = self.merged.iter().map(Merged::size).sum();
+        resolver + merged + self.intents.iter().map(Intent::size).sum::<usize>()
     }
 
     /// Whether it only asks a region to transfer escrow shares, or to distribute the pool.

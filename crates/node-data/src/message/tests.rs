@@ -36,6 +36,7 @@ fn write() -> Write {
         extends_on_progress: false,
         confirms: None,
         script: None,
+        held_bytes: 0,
     }
 }
 

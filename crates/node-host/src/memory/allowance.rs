@@ -17,7 +17,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const COMMITTED_WAIT: Duration = Duration::from_secs(30);
 /// After so many polls outside apply, a consensus write is assumed to wait for votes, and not for its own commit.
 const IDLE_POLLS: usize = 10;
-/// A write has already reserved up to this multiple of its logged size. Very short Redis arguments come closest.
+/// Most writes have already reserved up to this multiple of their logged size. Very short Redis arguments come closest.
 const RESERVED_PER_BYTE: usize = 128;
 
 /// The memory of the write that is being applied, whatever becomes of its proposer's reservation. A node has at most one.
@@ -50,6 +50,11 @@ pub fn with_margin(bytes: usize) -> usize {
 /// The inverse of [`with_margin`].
 pub fn without_margin(reserved_bytes: usize) -> usize {
     reserved_bytes / 9 * 7
+}
+
+/// The part of a request's reservation that an allowance can use too, because it covers the same copies of the write.
+pub fn shared_bytes(request_bytes: usize) -> usize {
+    (RESERVED_PER_BYTE * request_bytes).min(COMMAND_BYTES_MAX + write_bytes(COMMAND_BYTES_MAX))
 }
 
 impl MemoryBudget {
@@ -205,8 +210,7 @@ impl MemoryBudget {
     fn spare_bytes(&self, request_bytes: usize) -> usize {
         let reserved =
             |pools: &[Pool]| -> usize { pools.iter().map(|pool| self.reserved_bytes(*pool)).sum() };
-        let own = (RESERVED_PER_BYTE * request_bytes)
-            .min(COMMAND_BYTES_MAX + write_bytes(COMMAND_BYTES_MAX));
+        let own: usize = shared_bytes(request_bytes);
         let others = reserved(&[Pool::Clients, Pool::Requests, Pool::Scripts]).saturating_sub(own)
             + reserved(&[Pool::Reads, Pool::Replication]);
         self.available_bytes().saturating_sub(others)
