@@ -2,16 +2,19 @@
 //!
 //! What a key *holds* depends on no policy, so a policy can change and no index moves. It includes all that any policy shows.
 
+mod held;
+
 use std::collections::BTreeSet;
 
+use serde::Deserialize as _;
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
+pub use self::held::{Held, RowChange, RowChanges};
 use crate::collection::CollectionSpec;
 use crate::constraint::Constraint;
 use crate::content::Content;
 use crate::entry::{Operation, SlotWrite};
-use crate::hlc::Timestamp;
 use crate::home::HomeBy;
 use crate::ids::CollectionName;
 use crate::path::Path;
@@ -60,6 +63,8 @@ pub enum FieldType {
 
 /// Most elements of an indexed array.
 pub const ELEMENTS_MAX: usize = 1000;
+/// Most rows to which a client can grow one key in an index whose second field has siblings.
+pub const SIBLING_ROWS_MAX: usize = 100_000;
 
 impl FieldType {
     /// All of them. Their numbers are stored.
@@ -95,9 +100,6 @@ impl FieldType {
     }
 }
 
-/// A value that a key holds, and since when.
-pub type Held = (Scalar, Timestamp);
-
 impl Field {
     /// Its constraints.
     pub fn constraints(&self) -> impl Iterator<Item = Constraint> + use<> {
@@ -124,42 +126,54 @@ impl Field {
         state: &S,
         at: &SlotName,
         is_guarded: bool,
-    ) -> Result<Vec<Held>, S::Error> {
-        let mut held = Vec::new();
-        for version in versions(state, &at.at(self.path.clone()), is_guarded)? {
-            held.extend((self.values(&version).into_iter()).map(|value| (value, version.time)));
-        }
+    ) -> Result<Held, S::Error> {
+        let firsts: Vec<Version> = versions(state, &at.at(self.path.clone()), is_guarded)?;
+        let mut held = Held::of(self, &firsts);
         if let Some(then) = self.then.clone().filter(|_| !held.is_empty()) {
             let at = at.at(then);
             let seconds = versions(state, &at, false)?;
-            let mut values = Vec::from_iter(seconds.iter().filter_map(scalar));
+            let mut values =
+                Vec::from_iter(seconds.iter().filter_map(scalar).map(Scalar::into_bytes));
             // A policy may show no value there.
             let mut is_sure = values.len() == 1 && seconds.len() == 1;
             for above in at.path.above().into_iter().skip(1) {
                 is_sure &= state.slot(&at.at(above))?.siblings.len() == 1;
             }
-            values.extend(Scalar::new(Json::Null).filter(|_| !is_sure));
-            let pairs = held.iter().flat_map(|(first, time)| {
-                values.iter().map(move |second| (first.then(second), *time))
-            });
-            held = pairs.collect();
+            if !is_sure {
+                values.extend(Scalar::new(Json::Null).map(Scalar::into_bytes));
+            }
+            held.set_seconds(values);
         }
-        held.sort_unstable();
-        held.dedup_by(|later, first| later.0 == first.0);
         Ok(held)
     }
 
-    /// The values of its index that a reader finds. `slots` are those of [`Field::slots`] at least, in path order.
-    #[must_use]
-    pub fn shown(&self, lens: &Lens<'_>, slots: &[(Path, Slot)]) -> Vec<Scalar> {
-        let values = winner(lens, slots, &self.path).map_or_else(Vec::new, |v| self.values(v));
-        let Some(then) = &self.then else {
-            return values;
+    /// The values of its index that a reader finds, as rows have them. `slots` are those of [`Field::slots`] at least, in path order.
+    pub fn shown<'a>(
+        &self,
+        lens: &Lens<'_>,
+        slots: &'a [(Path, Slot)],
+    ) -> impl Iterator<Item = Vec<u8>> + use<'a> {
+        let first: Option<&'a Version> = winner(lens, slots, &self.path);
+        let (array, single) = match first.map(|version| &version.content) {
+            Some(Content::Value(value)) if self.has_elements => (Some(elements(&value.data)), None),
+            _ => (None, first.and_then(scalar)),
         };
-        let second = winner(lens, slots, then).and_then(scalar);
-        let second = second.or_else(|| Scalar::new(Json::Null));
-        let pair = |first: &Scalar| Some(first.then(second.as_ref()?));
-        values.iter().filter_map(pair).collect()
+        let second: Option<Scalar> = self.then.as_ref().and_then(|then| {
+            let second = winner(lens, slots, then).and_then(scalar);
+            second.or_else(|| Scalar::new(Json::Null))
+        });
+        let second: Vec<u8> = second.map(Scalar::into_bytes).unwrap_or_default();
+        array.into_iter().flatten().chain(single).map(move |value| {
+            let mut bytes: Vec<u8> = value.into_bytes();
+            bytes.extend_from_slice(&second);
+            bytes
+        })
+    }
+
+    /// Whether [`Field::shown`] has the value.
+    #[must_use]
+    pub fn shows(&self, lens: &Lens<'_>, slots: &[(Path, Slot)], value: &[u8]) -> bool {
+        self.shown(lens, slots).any(|shown| shown == value)
     }
 
     /// The slots on the way to it and to its second field.
@@ -175,20 +189,6 @@ impl Field {
         let paths = ends.flat_map(|end| end.above().into_iter().chain([end.clone()]));
         let slot = |path: Path| Ok((path.clone(), state.slot(&at.at(path))?));
         BTreeSet::from_iter(paths).into_iter().map(slot).collect()
-    }
-
-    fn values(&self, version: &Version) -> Vec<Scalar> {
-        match &version.content {
-            Content::Value(value) if self.has_elements => {
-                let elements = serde_json::from_slice::<Vec<&RawValue>>(&value.data);
-                let elements = elements.unwrap_or_default().into_iter().map(RawValue::get);
-                let scalars = elements.filter(|text| !text.starts_with('{'));
-                scalars
-                    .filter_map(|text| Scalar::parse(text.as_bytes()))
-                    .collect()
-            }
-            _ => Vec::from_iter(scalar(version)),
-        }
     }
 
     /// What it takes, in words, unless it takes this.
@@ -377,9 +377,46 @@ pub(crate) fn free_guarded<S: ReadState>(
     Ok(())
 }
 
+/// The scalars in an array, parsed one at a time. Any other text has none.
+fn elements(json: &[u8]) -> impl Iterator<Item = Scalar> {
+    let mut rest: &str = serde_json::from_slice::<&RawValue>(json).map_or("", RawValue::get);
+    let texts = std::iter::from_fn(move || {
+        let from: &str = rest.strip_prefix(['[', ','])?.trim_ascii_start();
+        let mut parser = serde_json::Deserializer::from_str(from);
+        let text: &str = <&RawValue>::deserialize(&mut parser).ok()?.get();
+        rest = from[text.len()..].trim_ascii_start();
+        Some(text)
+    });
+    texts
+        .filter(|text| !text.starts_with('{'))
+        .filter_map(|text| Scalar::parse(text.as_bytes()))
+}
+
 fn scalar(version: &Version) -> Option<Scalar> {
     match &version.content {
         Content::Value(value) => Scalar::parse(&value.data),
         Content::Object | Content::Tombstone => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::elements;
+
+    #[test]
+    fn only_the_scalars_of_a_valid_array_are_elements() {
+        for (json, expected) in [
+            (
+                r#" [ 1 , "a,]" ,[2,3],{"b":4},1e999, null ] "#,
+                r#"1 "a,]" null"#,
+            ),
+            ("[]", ""),
+            ("[1,2", ""),
+            (r#""[1]""#, ""),
+            ("1", ""),
+        ] {
+            let found = Vec::from_iter(elements(json.as_bytes()).map(|one| one.to_string()));
+            assert_eq!(found.join(" "), expected);
+        }
     }
 }

@@ -64,27 +64,16 @@ impl Scalar {
         &self.bytes
     }
 
-    /// The same value, ordered by another one after it.
-    #[must_use]
-    pub fn then(&self, second: &Scalar) -> Scalar {
-        Scalar {
-            json: self.json.clone(),
-            bytes: [&self.bytes[..], &second.bytes].concat(),
-        }
+    /// Keeps only [`Scalar::as_bytes`].
+    pub(crate) fn into_bytes(self) -> Vec<u8> {
+        self.bytes
     }
 
-    /// The same value with the order that [`Scalar::as_bytes`] returned, which may include a second value.
-    #[must_use]
-    pub fn with_bytes(self, bytes: Vec<u8>) -> Scalar {
-        Scalar {
-            json: self.json,
-            bytes,
-        }
-    }
-
-    /// Keeps only its order and equality. [`Scalar::json`] is null afterwards.
-    pub fn forget_json(&mut self) {
-        self.json = Json::Null;
+    /// Splits the concatenated bytes of values after the first value.
+    pub(crate) fn split_first(values: &[u8]) -> Option<(&[u8], &[u8])> {
+        // Within a segment, a zero is followed by 0xFF.
+        let end: usize = values.windows(2).position(|pair| pair == [0, 1])?;
+        Some(values.split_at(end + 2))
     }
 
     /// The value.

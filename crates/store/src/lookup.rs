@@ -120,8 +120,7 @@ impl Lookup {
                 };
                 bytes += query::size_of(&slots);
                 expiry::hide(&mut slots, || self.now_ms);
-                let shown = index.field.shown(lens, &slots);
-                if scan.accepts(shown.iter().any(|shown| shown.as_bytes() == value), &slots) {
+                if scan.accepts(index.field.shows(lens, &slots, value), &slots) {
                     let kept: Slots = self.bytes_max.map(|_| slots).unwrap_or_default();
                     let more_bytes = footprint::overhead_bytes(&kept) + 2 * query::size_of(&kept);
                     read.keep_memory(more_bytes)?;

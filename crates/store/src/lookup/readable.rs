@@ -60,7 +60,7 @@ impl<'a> ReadableRows<'a> {
             let (keys, next) = Scan::new(&|_: &Slots| true, STEP_KEYS).page(read, lens, &bounds)?;
             for (key, slots) in keys {
                 for value in field.shown(lens, &slots) {
-                    self.add([value.as_bytes(), key.as_bytes()].concat());
+                    self.add([value.as_slice(), key.as_bytes()].concat());
                 }
             }
             match next {

@@ -85,7 +85,7 @@ impl Index {
     }
 
     /// The values that a key holds in it.
-    pub(crate) fn held<S: ReadState>(&self, state: &S, key: &Key) -> Result<Vec<Held>, S::Error> {
+    pub(crate) fn held<S: ReadState>(&self, state: &S, key: &Key) -> Result<Held, S::Error> {
         self.field.held(state, &self.slot(key), self.is_guarded)
     }
 
@@ -97,6 +97,11 @@ impl Index {
     /// A row, or with less than value and key what rows begin with.
     pub(crate) fn row(&self, value: &[u8], key: &[u8]) -> Vec<u8> {
         self.key(&[b"v", value, key])
+    }
+
+    /// The same from both values. `second` is empty in an index on one field.
+    pub(crate) fn row_of_pair(&self, first: &[u8], second: &[u8], key: &[u8]) -> Vec<u8> {
+        self.key(&[b"v", first, second, key])
     }
 
     pub(crate) fn violations(&self) -> Vec<u8> {

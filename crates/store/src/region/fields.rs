@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use atoll_core::constraint::{self, Constraint, UniqueField};
 use atoll_core::expand::Failure;
-use atoll_core::field;
+use atoll_core::field::{self, Held, RowChanges, SIBLING_ROWS_MAX};
 use atoll_core::intent::{Action, Intent};
 use atoll_core::intent::{Refusal, Rejection};
 use atoll_core::scalar::Scalar;
@@ -33,7 +33,7 @@ pub(super) struct Watched {
 }
 
 enum Before {
-    Holder(Parked),
+    Holder(Parked<Held>),
     /// The key as a reference has it, and its root.
     Target(Scalar, Box<Slot>),
 }
@@ -96,13 +96,8 @@ impl Work<'_> {
                     });
                 };
                 if index.collection == *collection && !index.is_mixed() {
-                    let mut held: Vec<field::Held> = index.held(&self.tx, key)?;
-                    // Only constraints need the old values, which can be long.
-                    if index.field.constraints().next().is_none() {
-                        for (value, _) in &mut held {
-                            value.forget_json();
-                        }
-                    }
+                    let mut held: Held = index.held(&self.tx, key)?;
+                    held.detach();
                     watch(Before::Holder(self.tx.park(held, &mut used_bytes)?));
                 }
                 if first_referrer == Some(place)
@@ -132,12 +127,19 @@ impl Work<'_> {
             let index = &catalog.indexes[one.index];
             match &one.before {
                 Before::Holder(before) => {
-                    let after = index.held(&self.tx, &one.key)?;
+                    let after: Held = index.held(&self.tx, &one.key)?;
                     let before = self.tx.parked(before)?;
-                    for value in self.tx.move_rows(index, &one.key, &before, &after) {
+                    let changes = RowChanges::between(&before, &after);
+                    if writer != Writer::Store
+                        && catalog.level >= Level::BOUNDED_SIBLING_ROWS
+                        && after.has_several_seconds()
+                        && changes.grows_beyond(SIBLING_ROWS_MAX)
+                    {
+                        return Ok(Some(too_many_rows(index, &one.key)));
+                    }
+                    for value in self.tx.move_rows(index, &one.key, &changes)? {
                         for constraint in index.field.constraints() {
-                            let parked =
-                                self.tx.park(vec![(value.clone(), time)], &mut used_bytes)?;
+                            let parked = self.tx.park(value.clone(), &mut used_bytes)?;
                             changed.push((one, constraint, parked));
                         }
                     }
@@ -149,7 +151,7 @@ impl Work<'_> {
                         .or(constraint::missing_since(&after))
                         .is_some()
                     {
-                        let parked = self.tx.park(vec![(value.clone(), time)], &mut used_bytes)?;
+                        let parked = self.tx.park(value.clone(), &mut used_bytes)?;
                         changed.push((one, Constraint::Reference, parked));
                     }
                 }
@@ -159,7 +161,7 @@ impl Work<'_> {
         let mut counts_before = None::<ConflictCounts>;
         for (one, constraint, parked) in changed {
             let held = self.tx.parked(&parked)?;
-            let value: &Scalar = &held[0].0;
+            let value: &Scalar = &held;
             for index in one.indexes(&catalog.indexes) {
                 let review = self.tx.review(index, constraint, value)?;
                 if let Writer::Client(now_ms) = writer {
@@ -187,11 +189,13 @@ impl Work<'_> {
         if at.path != index.field.path || self.tx.deferred()?.hides(at) {
             return Ok(());
         }
-        let held = index.held(&self.tx, &at.key)?;
-        for value in self.tx.move_rows(index, &at.key, &[], &held) {
+        let (before, after) = (Held::default(), index.held(&self.tx, &at.key)?);
+        let changes = RowChanges::between(&before, &after);
+        for value in self.tx.move_rows(index, &at.key, &changes)? {
             for constraint in index.field.constraints() {
                 let review = self.tx.review(index, constraint, &value)?;
                 self.count(index, constraint, &review, self.next.time);
+                self.tx.release_memory()?;
             }
         }
         Ok(())
@@ -206,11 +210,7 @@ impl Work<'_> {
         let mut values = Vec::new();
         match &one.before {
             Before::Holder(_) if index.field.is_unique => {
-                let held = index.held(&self.tx, &one.key)?.into_iter();
-                values.extend(
-                    held.map(|(value, _)| value)
-                        .filter(|value| !value.json().is_null()),
-                );
+                values.extend(index.held(&self.tx, &one.key)?.constrained());
             }
             Before::Holder(_) => {}
             Before::Target(value, _) => {
@@ -282,11 +282,7 @@ impl Work<'_> {
             .and_then(|name| self.catalog.lens(name));
         let is_target = |root: &Slot| target.is_some_and(|lens| constraint::is_target(&lens, root));
         let is_worse = match &one.before {
-            Before::Holder(before) => self
-                .tx
-                .parked(before)?
-                .iter()
-                .all(|(held, _)| held != value),
+            Before::Holder(before) => !self.tx.parked(before)?.contains(value),
             Before::Target(_, root) => is_target(root),
         };
         if !is_worse
@@ -333,11 +329,7 @@ impl Work<'_> {
     ) -> Result<Option<String>, StoreError> {
         let index = &self.catalog.indexes[one.index];
         let is_new = match &one.before {
-            Before::Holder(before) => self
-                .tx
-                .parked(before)?
-                .iter()
-                .all(|(held, _)| held != value),
+            Before::Holder(before) => !self.tx.parked(before)?.contains(value),
             Before::Target(..) => false,
         };
         let has_expired = is_new
@@ -365,7 +357,7 @@ impl Work<'_> {
             ". That key has expired, and garbage collection will free the value in ten seconds if all regions are reachable"
         } else if slots[0].1.is_soft_deleted() {
             ". That key is soft-deleted, and could be restored: purge it to free the value"
-        } else if lens.is_some_and(|lens| !index.field.shown(&lens, &slots).contains(value)) {
+        } else if lens.is_some_and(|lens| !index.field.shows(&lens, &slots, value.as_bytes())) {
             ". In that key the value has lost a conflict, but another conflict policy would show it: PATCH the field, or delete the key, to free the value"
         } else {
             ""
@@ -392,4 +384,14 @@ impl Work<'_> {
             Err(Rejection::InvalidValue(problem).into())
         })
     }
+}
+
+fn too_many_rows(index: &Index, key: &Key) -> Rejection {
+    let (key, field) = (key.as_str(), index.field.path.pointer());
+    let then: Option<String> = index.field.then.as_ref().map(Path::pointer);
+    let then: String = then.unwrap_or_default();
+    Rejection::TooLarge(format!(
+        "key {key:?} would have more than {SIBLING_ROWS_MAX} entries in the index of {field}, because each value is \
+         indexed with each concurrent version of {then}; read the key, and write both fields with the context of that read"
+    ))
 }

@@ -1,9 +1,10 @@
 //! The rows of an index, and the records of broken constraints, which are a function of those rows and the targets' roots.
 
 use atoll_core::constraint::{self, Constraint};
-use atoll_core::field::Held;
+use atoll_core::extent::WRITE_WORK;
+use atoll_core::field::RowChanges;
 use atoll_core::scalar::Scalar;
-use atoll_core::state::{ConflictId, ReadState, SlotName};
+use atoll_core::state::{ConflictId, ReadState, SlotName, WriteState as _};
 use atoll_core::{Key, Path, Slot, Timestamp};
 
 use super::Transaction;
@@ -29,28 +30,19 @@ impl Transaction<'_> {
         &mut self,
         index: &Index,
         key: &Key,
-        before: &[Held],
-        after: &[Held],
-    ) -> Vec<Scalar> {
-        let gone = before
-            .iter()
-            .filter(|held| after.binary_search(held).is_err())
-            .map(|(value, _)| (value, None));
-        let come = after
-            .iter()
-            .filter(|held| before.binary_search(held).is_err())
-            .map(|(value, time)| (value, Some(time.0.to_be_bytes().to_vec())));
-        let mut constrained = Vec::new();
-        for (value, since) in gone.chain(come) {
-            self.set_record(index.row(value.as_bytes(), key.as_bytes()), since);
-            if index.field.constraints().next().is_some()
-                && !value.json().is_null()
-                && !constrained.contains(value)
-            {
-                constrained.push(value.clone());
-            }
+        changes: &RowChanges<'_>,
+    ) -> Result<Vec<Scalar>, StoreError> {
+        for change in changes.rows() {
+            let row: Vec<u8> = index.row_of_pair(change.first, change.second, key.as_bytes());
+            self.spend(WRITE_WORK + row.len());
+            self.set_record(row, change.since.map(|time| time.0.to_be_bytes().to_vec()));
+            self.release_memory()?;
         }
-        constrained
+        Ok(if index.field.constraints().next().is_some() {
+            changes.constrained()
+        } else {
+            Vec::new()
+        })
     }
 
     /// The first keys that hold a value, ordered by since when.
@@ -127,5 +119,54 @@ impl Transaction<'_> {
             is,
             holders,
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use atoll_core::field::{Field, Held};
+    use atoll_core::provenance::Provenance;
+    use atoll_core::slot::ConflictMark;
+    use atoll_core::{Content, Dot, ReplicaId, Value, Version};
+
+    use super::*;
+    use crate::engine::MemoryEngine;
+    use crate::transaction::Limits;
+
+    #[test]
+    fn the_rows_of_one_long_array_spill_and_roll_back() {
+        let index = Index {
+            collection: "c".parse().unwrap(),
+            field: Field {
+                path: Path::from_pointer("/tags").unwrap(),
+                has_elements: true,
+                ..Field::default()
+            },
+            // The field then needs no parent.
+            is_guarded: true,
+            building: None,
+        };
+        let (engine, mut slot) = (MemoryEngine::default(), Slot::default());
+        slot.insert(Version {
+            dot: Dot::new(ReplicaId(1), 1),
+            time: Timestamp(1),
+            content: Content::Value(Value::json(format!("{:?}", Vec::from_iter(0..2000_u32)))),
+            creates: true,
+            provenance: Provenance::default(),
+            conflict: ConflictMark::default(),
+        });
+        let key: Key = "k".repeat(1024).parse().unwrap();
+        let mut tx = Transaction::new(&engine, 0);
+        tx.limit(Limits::of(1 << 20), Some(&engine));
+        tx.begin();
+        tx.put_slot(&index.slot(&key), slot);
+        let (before, after) = (Held::default(), index.held(&tx, &key).unwrap());
+
+        tx.move_rows(&index, &key, &RowChanges::between(&before, &after))
+            .unwrap();
+        assert!(tx.record_bytes < tx.decoded_bytes_max);
+        assert_eq!(tx.first_records(&index.prefix(), 3000).unwrap().len(), 2000);
+        tx.roll_back();
+        assert!(tx.first_records(&index.prefix(), 1).unwrap().is_empty());
     }
 }

@@ -2,85 +2,89 @@
 
 use std::borrow::Cow;
 
-use prost::Message;
+use bytes::Bytes;
 
-use atoll_core::Timestamp;
 use atoll_core::field::Held;
 use atoll_core::scalar::Scalar;
 
 use super::Transaction;
 use crate::error::StoreError;
-use crate::records::{self, damaged};
+use crate::records::{self, BadRecord, damaged};
 
 const KIND: &str = "parked values";
 /// The values of one list may use the overlay's memory divided by this.
 const MEMORY_DIVISOR: usize = 4;
 
-pub(crate) enum Parked {
-    InMemory(Vec<Held>),
+pub(crate) enum Parked<T> {
+    InMemory(T),
     OnDisk(u64),
 }
 
-#[derive(Message)]
-struct ParkedPb {
-    #[prost(message, repeated, tag = "1")]
-    values: Vec<HeldPb>,
-}
-
-#[derive(Message)]
-struct HeldPb {
-    #[prost(string, tag = "1")]
-    json: String,
-    #[prost(bytes = "vec", tag = "2")]
-    order: Vec<u8>,
-    #[prost(fixed64, tag = "3")]
-    time: u64,
+/// What can wait on disk.
+pub(crate) trait Parkable: Clone {
+    /// About its memory.
+    fn size_bytes(&self) -> usize;
+    fn to_record(&self) -> Vec<u8>;
+    fn from_record(record: Bytes) -> Result<Self, BadRecord>;
 }
 
 impl Transaction<'_> {
     /// `used_bytes` counts the memory of all values that the caller has parked.
-    pub(crate) fn park(
+    pub(crate) fn park<T: Parkable>(
         &mut self,
-        mut values: Vec<Held>,
+        value: T,
         used_bytes: &mut usize,
-    ) -> Result<Parked, StoreError> {
-        let bytes: usize = values
-            .iter()
-            .map(|(value, _)| {
-                size_of::<Held>()
-                    + value.as_bytes().len()
-                    + value.json().as_str().map_or(0, str::len)
-            })
-            .sum();
+    ) -> Result<Parked<T>, StoreError> {
+        let bytes: usize = value.size_bytes();
         if *used_bytes + bytes <= self.base.memory_bytes / MEMORY_DIVISOR {
             *used_bytes += bytes;
-            values.shrink_to_fit();
-            return Ok(Parked::InMemory(values));
+            return Ok(Parked::InMemory(value));
         }
-        let values = Vec::from_iter(values.into_iter().map(|(value, time)| HeldPb {
-            json: value.to_string(),
-            order: value.as_bytes().to_vec(),
-            time: time.0,
-        }));
-        let record = records::encode(&ParkedPb { values });
+        let record: Vec<u8> = value.to_record();
+        drop(value);
         Ok(Parked::OnDisk(self.scratch.put(&record, &self.base)?))
     }
 
-    pub(crate) fn parked<'p>(&self, parked: &'p Parked) -> Result<Cow<'p, [Held]>, StoreError> {
-        let record = match parked {
-            Parked::InMemory(values) => return Ok(Cow::Borrowed(values.as_slice())),
+    pub(crate) fn parked<'p, T: Parkable>(
+        &self,
+        parked: &'p Parked<T>,
+    ) -> Result<Cow<'p, T>, StoreError> {
+        let record: Bytes = match parked {
+            Parked::InMemory(value) => return Ok(Cow::Borrowed(value)),
             Parked::OnDisk(number) => self
                 .scratch
                 .get(*number)?
                 .ok_or_else(|| damaged(KIND, "missing record"))?,
         };
-        let mut values = Vec::<Held>::new();
-        for HeldPb { json, order, time } in records::decode::<ParkedPb>(KIND, record)?.values {
-            let value =
-                Scalar::parse(json.as_bytes()).ok_or_else(|| damaged(KIND, "not a scalar"))?;
-            values.push((value.with_bytes(order), Timestamp(time)));
-        }
-        Ok(Cow::Owned(values))
+        Ok(Cow::Owned(T::from_record(record)?))
+    }
+}
+
+impl Parkable for Held {
+    fn size_bytes(&self) -> usize {
+        self.memory_bytes()
+    }
+
+    fn to_record(&self) -> Vec<u8> {
+        records::encode(self)
+    }
+
+    fn from_record(record: Bytes) -> Result<Held, BadRecord> {
+        records::decode(KIND, record)
+    }
+}
+
+impl Parkable for Scalar {
+    fn size_bytes(&self) -> usize {
+        size_of::<Scalar>() + self.as_bytes().len() + self.json().as_str().map_or(0, str::len)
+    }
+
+    fn to_record(&self) -> Vec<u8> {
+        self.to_string().into_bytes()
+    }
+
+    fn from_record(record: Bytes) -> Result<Scalar, BadRecord> {
+        Scalar::parse(&record).ok_or_else(|| damaged(KIND, "not a scalar"))
     }
 }
 
@@ -96,13 +100,12 @@ mod tests {
         let mut tx = Transaction::new(&engine, 0);
         tx.limit(Limits::of(64 << 10), Some(&engine));
         let long = Scalar::parse(format!("{:?}", "x".repeat(5000)).as_bytes()).unwrap();
-        let values = vec![(long.then(&Scalar::parse(b"1.5").unwrap()), Timestamp(7))];
         let mut used_bytes = 0;
         for is_on_disk in [false, true, true] {
-            let parked = tx.park(values.clone(), &mut used_bytes).unwrap();
+            let parked = tx.park(long.clone(), &mut used_bytes).unwrap();
             assert_eq!(matches!(parked, Parked::OnDisk(_)), is_on_disk);
             let found = tx.parked(&parked).unwrap().into_owned();
-            assert_eq!((&found, found[0].0.json()), (&values, long.json()));
+            assert_eq!((&found, found.json()), (&long, long.json()));
         }
     }
 }

@@ -33,6 +33,7 @@ mod grown_reads;
 mod history;
 mod hot_key;
 mod idempotency;
+mod index_rows;
 mod inline_history;
 mod large;
 mod level_eight;
