@@ -9,6 +9,7 @@ use atoll_store::revisions::{Counts, Document, Span};
 
 use super::call::Call;
 use super::error::Error;
+use super::memory::{self, PageMemory};
 use super::out::{self, Out};
 use super::params::Params;
 use super::range::{self, Range};
@@ -16,6 +17,7 @@ use super::shown::{Extras, Opened, PAGE, Shown};
 use super::walk::{Listed, Walk};
 use super::{Result, server};
 use atoll_node_data::Database;
+use atoll_node_data::memory::Reservation;
 
 /// In a larger database, the documents before a page are not counted.
 const COUNTED_MAX: u64 = 10_000;
@@ -52,6 +54,7 @@ pub(super) async fn list(
         }
     }
     let counts = server::totals(&call.database).await?.counts;
+    let mut memory: PageMemory = call.page_memory(1);
     out::streamed(out::JSON, |mut out| async move {
         for (n, params) in all.iter().enumerate() {
             if is_many {
@@ -59,7 +62,7 @@ pub(super) async fn list(
             }
             let query = Query::of(&database, prefix, params)?;
             out.begin_result(n, is_many);
-            query.answer(&mut out, &counts).await?;
+            query.answer(&mut out, &counts, &mut memory).await?;
         }
         out.end_results(all.len(), is_many);
         Ok(out)
@@ -81,7 +84,7 @@ impl Query {
         })
     }
 
-    async fn answer(&self, out: &mut Out, counts: &Counts) -> Result<()> {
+    async fn answer(&self, out: &mut Out, counts: &Counts, memory: &mut PageMemory) -> Result<()> {
         let (database, Range { skip, limit, .. }) = (&self.database, &self.range);
         let span = self
             .range
@@ -93,7 +96,7 @@ impl Query {
         };
         let offset = match total.filter(|_| self.range.keys.is_none()) {
             Some(total) => self
-                .count(range::before(&span), counts)
+                .count(range::before(&span), counts, memory)
                 .await?
                 .map(|before| total.min(before.saturating_add(*skip) as u64)),
             None => None,
@@ -114,13 +117,16 @@ impl Query {
             (None, keys::LOCAL) => Some(self.local_ids(self.within(span.clone())).await?),
             _ => None,
         };
+        let local_bytes: usize = locals.iter().flatten().map(id_bytes).sum();
+        let _locals: Reservation = memory::hold(&database.data, local_bytes)?;
         match self.range.keys.as_ref().or(locals.as_ref()) {
             Some(keys) => {
                 for key in keys.iter().skip(*skip).take(*limit) {
-                    self.send(out, self.by_key(key.clone()).await?).await?;
+                    self.send(out, self.by_key(key.clone(), memory).await?)
+                        .await?;
                 }
             }
-            None => self.walk(out, self.within(span)).await?,
+            None => self.walk(out, self.within(span), memory).await?,
         }
         out.text("\n]}");
         Ok(())
@@ -133,7 +139,12 @@ impl Query {
         span
     }
 
-    async fn count(&self, span: Span, counts: &Counts) -> Result<Option<usize>> {
+    async fn count(
+        &self,
+        span: Span,
+        counts: &Counts,
+        memory: &mut PageMemory,
+    ) -> Result<Option<usize>> {
         let (mut walk, mut count) = (Walk::of(self.within(span)), 0);
         walk.is_over = walk
             .span
@@ -147,21 +158,21 @@ impl Query {
             return Ok(None);
         }
         while !walk.is_over {
-            count += walk.next(&self.database, PAGE).await?.len();
+            count += walk.next(&self.database, PAGE, memory).await?.len();
         }
         Ok(Some(count))
     }
 
-    async fn walk(&self, out: &mut Out, span: Span) -> Result<()> {
+    async fn walk(&self, out: &mut Out, span: Span, memory: &mut PageMemory) -> Result<()> {
         let (mut walk, mut skip, limit) = (Walk::of(span), self.range.skip, &self.range.limit);
         while !walk.is_over && skip > 0 {
-            skip -= walk.next(&self.database, skip).await?.len();
+            skip -= walk.next(&self.database, skip, memory).await?.len();
         }
         walk.extras.clone_from(&self.extras);
         while !walk.is_over && out.rows < *limit {
             for Listed {
                 document, shown, ..
-            } in walk.next(&self.database, limit - out.rows).await?
+            } in walk.next(&self.database, limit - out.rows, memory).await?
             {
                 self.send(out, Row::of(&document, shown, self.extras.is_some()))
                     .await?;
@@ -176,9 +187,9 @@ impl Query {
             .await
     }
 
-    async fn by_key(&self, key: Json) -> Result<Row> {
+    async fn by_key(&self, key: Json, memory: &mut PageMemory) -> Result<Row> {
         let (extras, is_local) = (self.extras.clone(), self.prefix == keys::LOCAL);
-        let read = self.database.read(move |reader| {
+        let read = memory.read(&self.database, move |reader| {
             let id = key.as_str().unwrap_or_default();
             let row = if is_local {
                 Shown::local(reader, id)?.map(|shown| Row {
@@ -194,10 +205,12 @@ impl Query {
             } else {
                 None
             };
-            Ok(row.unwrap_or_else(|| Row {
+            let row: Row = row.unwrap_or_else(|| Row {
                 json: json!({"key": key, "error": "not_found"}),
                 shown: None,
-            }))
+            });
+            let bytes: usize = row.shown.as_ref().map_or(0, Shown::bytes);
+            Ok((row, bytes))
         });
         Ok(read.await?)
     }
@@ -243,4 +256,8 @@ impl Row {
         }
         Row { json, shown }
     }
+}
+
+fn id_bytes(id: &Json) -> usize {
+    size_of::<Json>() + id.as_str().map_or(0, str::len)
 }

@@ -19,24 +19,25 @@ use super::error::Error;
 use super::gzip::{self, Frames};
 use super::incoming::{self, Incoming, Source};
 use super::out::{self, Out};
-use super::{Result, write};
+use super::{Result, memory, shown, write};
 use atoll_node_data::Batch;
 use atoll_node_data::Database;
+use atoll_node_data::memory::Reservation;
 
 const BYTES_MAX: u64 = 256 << 20;
 const MISSING: &str = "Document is missing attachment";
 
 pub(super) async fn get(call: Call, id: String, name: String) -> Result<Response> {
-    let body = revision(&call.database, &id, call.rev()?)
+    let attachments: Vec<Attachment> = revision(&call.database, &id, call.rev()?)
         .await?
-        .ok_or_else(Error::missing)?;
+        .ok_or_else(Error::missing)?
+        .attachments;
     let Attachment {
         content_type,
         digest,
         upload,
         ..
-    } = body
-        .attachments
+    } = attachments
         .into_iter()
         .find(|one| one.name == name)
         .ok_or_else(|| Error::not_found(MISSING))?;
@@ -127,6 +128,7 @@ pub(super) async fn change(
         },
         _ => return Err(Error::conflict()),
     };
+    let _body: Reservation = hold(database, &body)?;
     let had = body
         .attachments
         .extract_if(.., |one| one.name == name)
@@ -187,6 +189,12 @@ pub(super) async fn revision(
         Ok(stored.map_or(Ok(None), |stored| reader.body(&key, stored))?)
     });
     Ok(read.await?)
+}
+
+/// Reserves a stored revision while the attachments of its successor are written.
+pub(super) fn hold(database: &Database, body: &revisions::Body) -> Result<Reservation> {
+    let bytes: usize = body.json.len() + shown::stub_bytes(&body.attachments);
+    Ok(memory::hold(&database.data, bytes)?)
 }
 
 pub(super) fn chunks(database: &Database, upload: Upload) -> Frames<'_> {

@@ -11,6 +11,7 @@ use atoll_core::revisions::Rev;
 
 use super::error::Error;
 use super::index::Indexes;
+use super::memory::PageMemory;
 use super::params::Params;
 use super::{Result, incoming, json};
 use atoll_node_data::memory::Reservation;
@@ -87,6 +88,14 @@ impl Call {
         let (members, memory) = members(&self.http, body).await?;
         self.retained.replace(Some(memory));
         Ok(members)
+    }
+
+    /// For a response that keeps `copies` of each page. Call it after the query is parsed.
+    pub(super) fn page_memory(&self, copies: usize) -> PageMemory {
+        let retained: Option<Reservation> = self.retained.replace(None);
+        let query_bytes: usize = retained.as_ref().map_or(0, Reservation::bytes);
+        self.retained.replace(retained);
+        PageMemory::new(&self.database.data, copies, query_bytes)
     }
 
     /// The members of a body, if there is one, count as parameters.

@@ -16,6 +16,7 @@ use atoll_store::revisions::{Changed, Counts, Reader};
 use super::call::Call;
 use super::error::Error;
 use super::filter::Filter;
+use super::memory::PageMemory;
 use super::out::{self, Out};
 use super::params::Params;
 use super::shown::{Extras, Opened, PAGE, PAGE_BYTES, Shown};
@@ -80,6 +81,7 @@ struct Feed {
     kind: Kind,
     reading: Reading,
     filter: Filter,
+    memory: PageMemory,
     includes_docs: bool,
     limit: usize,
     seq_interval: usize,
@@ -168,6 +170,7 @@ pub(super) async fn changes(mut call: Call, body: Body) -> Result<Response> {
                 .needs_documents()
                 .then(|| Extras::for_functions(false))),
         },
+        memory: call.page_memory(filter.page_copies()),
         filter,
         limit: params.number("limit")?.unwrap_or(usize::MAX),
         seq_interval: params.number("seq_interval")?.unwrap_or(1).max(1),
@@ -207,6 +210,7 @@ impl Feed {
                 }
                 sent => sent?,
             }
+            self.memory.release();
             if out.rows > before {
                 last_word = Instant::now();
             }
@@ -280,8 +284,8 @@ impl Feed {
                 counts,
                 is_last,
             } = self
-                .database
-                .read(move |reader| reading.page(reader, wanted))
+                .memory
+                .read(&self.database, move |reader| reading.page(reader, wanted))
                 .await?;
             self.filter.apply(&self.database, &mut rows).await?;
             for ((position, number), row) in changes.into_iter().zip(rows) {
@@ -362,7 +366,8 @@ impl Feed {
 }
 
 impl Reading {
-    fn page(&self, reader: &Reader<'_>, wanted: usize) -> Result<Page, DataError> {
+    /// The next page, and its size in bytes.
+    fn page(&self, reader: &Reader<'_>, wanted: usize) -> Result<(Page, usize), DataError> {
         let (changes, mut bytes) = (reader.changes(&self.since, self.is_descending, wanted)?, 0);
         let mut page = Page {
             changes: Vec::new(),
@@ -394,6 +399,7 @@ impl Reading {
             if document.winner.is_deleted {
                 json["deleted"] = true.into();
             }
+            bytes += document.id().len();
             let heads = document.summary.changes.clone();
             let opened = Opened::new(reader, document);
             let shown = (self.extras.as_ref()).map_or(Ok(None), |extras| opened.winner(extras))?;
@@ -416,6 +422,6 @@ impl Reading {
                 heads,
             }));
         }
-        Ok(page)
+        Ok((page, bytes))
     }
 }

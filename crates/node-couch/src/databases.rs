@@ -15,6 +15,7 @@ use atoll_store::revisions::{Span, Totals};
 
 use super::changes::{Kind, Silence};
 use super::error::Error;
+use super::memory::Growing;
 use super::out::{self, Out};
 use super::params::Params;
 use super::range::Range;
@@ -23,6 +24,9 @@ use super::{Result, route, server};
 const PAGE: usize = 1000;
 /// Of `_dbs_info`, as in CouchDB.
 const KEYS_MAX: usize = 100;
+/// The memory of a listed name and of a row of `_db_updates`, without the text of the name.
+const NAME_BYTES: usize = 128;
+const UPDATE_BYTES: usize = 768;
 /// A feed looks so often whether the node has applied anything.
 const LOOKS_EVERY: Duration = Duration::from_millis(500);
 
@@ -35,6 +39,7 @@ impl Databases {
     /// Their names, or with `describes` what `GET` says of each.
     pub(super) async fn list(self, params: &Params, describes: bool) -> Result<Response> {
         let range = Range::of(params)?;
+        let mut held = Growing::new(self.http.data(), 0);
         let names = match &range.keys {
             Some(keys) if keys.len() > KEYS_MAX => {
                 return Err(Error::bad_request(format!(
@@ -42,9 +47,10 @@ impl Databases {
                 )));
             }
             Some(keys) => keys.clone(),
-            None => self.names(&range).await?,
+            None => self.names(&range, &mut held).await?,
         };
         out::streamed(out::JSON, |mut out| async move {
+            let _held: Growing = held;
             out.text('[');
             for name in names {
                 let row = if describes {
@@ -62,14 +68,16 @@ impl Databases {
     }
 
     /// The store has them in another order, since each ends in `:` there.
-    async fn names(&self, range: &Range) -> Result<Vec<Json>> {
+    async fn names(&self, range: &Range, held: &mut Growing) -> Result<Vec<Json>> {
         let span = range.in_names(|name| name.into());
         let is_in = |name: &str| {
             *span.from <= *name.as_bytes()
                 && span.to.as_ref().is_none_or(|to| *name.as_bytes() < **to)
         };
         let mut names = self
-            .all(|name, totals| (totals.exists() && is_in(name)).then(|| name.to_owned()))
+            .all(held, NAME_BYTES, |name, totals| {
+                (totals.exists() && is_in(name)).then(|| name.to_owned())
+            })
             .await?;
         names.sort_by(|a, b| {
             if range.is_descending {
@@ -86,8 +94,13 @@ impl Databases {
             .collect())
     }
 
-    /// With those that were deleted.
-    async fn all<T>(&self, choose: impl Fn(&str, &Totals) -> Option<T>) -> Result<Vec<T>> {
+    /// With those that were deleted. Reserves `item_bytes` and the name for each result.
+    async fn all<T>(
+        &self,
+        held: &mut Growing,
+        item_bytes: usize,
+        choose: impl Fn(&str, &Totals) -> Option<T>,
+    ) -> Result<Vec<T>> {
         let (mut span, mut chosen) = (Span::default(), Vec::new());
         loop {
             let (page, goes_on) = self
@@ -95,10 +108,12 @@ impl Databases {
                 .data()
                 .databases(self.collection.clone(), &mut span, PAGE)
                 .await?;
-            chosen.extend(
-                page.iter()
-                    .filter_map(|(name, totals)| choose(name.as_str(), totals)),
-            );
+            for (name, totals) in &page {
+                if let Some(item) = choose(name.as_str(), totals) {
+                    held.add(item_bytes + name.as_str().len())?;
+                    chosen.push(item);
+                }
+            }
             if !goes_on {
                 return Ok(chosen);
             }
@@ -191,8 +206,9 @@ impl Databases {
             return Ok(());
         }
         let before = since.clone();
+        let mut held = Growing::new(self.http.data(), 0);
         let mut rows = self
-            .all(|name, totals| {
+            .all(&mut held, UPDATE_BYTES, |name, totals| {
                 let is_ordered = !before.covers_all(&totals.database.changed);
                 let is_written = totals
                     .counts

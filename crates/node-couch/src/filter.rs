@@ -82,6 +82,14 @@ impl Filter {
         matches!(self, Filter::Selector(_) | Filter::Function { .. })
     }
 
+    /// How many copies of a page the feed must reserve. A function reserves its own arguments.
+    pub(super) fn page_copies(&self) -> usize {
+        match self {
+            Filter::Selector(_) => 1 + Projection::TEXT_COPIES,
+            Filter::None | Filter::Ids(_) | Filter::Design | Filter::Function { .. } => 1,
+        }
+    }
+
     /// Takes out the leaves and rows that do not pass, or that make the function fail.
     pub(super) async fn apply(&self, database: &Database, rows: &mut [Option<Row>]) -> Result<()> {
         let documents = || rows.iter().flatten().flat_map(Row::judged).map(Shown::text);

@@ -1,11 +1,85 @@
-//! Reserves the memory of design documents, view rows and the results of functions.
+//! Reserves the memory of documents, design documents, view rows and the results of functions.
 
-use atoll_node_data::memory::{MemoryBudget, Pool, Reservation};
-use atoll_node_data::{Data, DataError};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use atoll_node_data::memory::{MemoryBudget, Pool, Reservation, WAIT};
+use atoll_node_data::{Data, DataError, Database};
 use atoll_node_http::depth;
+use atoll_store::revisions::Reader;
 
 /// Ordinary queries stay below this size, so they work even when the budget is exhausted.
 pub(super) const UNCOUNTED_BYTES: usize = 256 << 10;
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The memory of the page that a streamed response is sending. Drop each page before reading the next.
+///
+/// - The reservation passes from one page to the next, so a response that has started waits only for a larger page.
+/// - A page that does not fit is discarded, and is read again once its memory is reserved.
+/// - The request may hold other reservations of [`Pool::Clients`], so it must not join that pool's queue. It polls until a deadline.
+pub(super) struct PageMemory {
+    budget: MemoryBudget,
+    held: Reservation,
+    copies: usize,
+    other_bytes: usize,
+}
+
+impl PageMemory {
+    /// Reserves `copies` times the size of each page. `other_bytes` is as in [`Growing::new`].
+    pub(super) fn new(data: &Data, copies: usize, other_bytes: usize) -> PageMemory {
+        PageMemory {
+            budget: data.memory().clone(),
+            held: data.memory().empty(Pool::Clients),
+            copies,
+            other_bytes,
+        }
+    }
+
+    /// Like [`Database::read`], where `read` returns a page and its size in bytes.
+    pub(super) async fn read<T: Send + 'static>(
+        &mut self,
+        database: &Database,
+        read: impl Fn(&Reader<'_>) -> Result<(T, usize), DataError> + Send + Sync + 'static,
+    ) -> Result<T, DataError> {
+        let read = Arc::new(read);
+        loop {
+            let attempt = Arc::clone(&read);
+            let (page, bytes): (T, usize) = database.read(move |reader| attempt(reader)).await?;
+            if let Some(page) = self.keep(page, bytes).await? {
+                return Ok(page);
+            }
+        }
+    }
+
+    /// Reserves a page that has just been read. `None` if it had to wait, in which case the caller reads the page again.
+    pub(super) async fn keep<T>(&mut self, page: T, bytes: usize) -> Result<Option<T>, DataError> {
+        let counted: usize = (self.copies * bytes).saturating_sub(UNCOUNTED_BYTES);
+        if self.held.resize_within_limit(counted, true).is_ok() {
+            return Ok(Some(page));
+        }
+        drop(page);
+        self.release();
+        let total: usize = counted + self.other_bytes;
+        self.budget.check(Pool::Clients, total)?;
+        let deadline: Instant = Instant::now() + WAIT;
+        while Instant::now() < deadline && self.held.resize_within_limit(counted, true).is_err() {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        self.held.resize_or_reject(counted)?;
+        Ok(None)
+    }
+
+    pub(super) fn release(&mut self) {
+        self.held.try_resize(0);
+    }
+
+    /// The reservation together with `other_bytes`.
+    pub(super) fn request_bytes(&self) -> usize {
+        self.held.bytes() + self.other_bytes
+    }
+}
 
 /// For data that stays in memory while the request waits for its client, a worker or a read. Never waits.
 pub(super) fn hold(data: &Data, bytes: usize) -> Result<Reservation, DataError> {

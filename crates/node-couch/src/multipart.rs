@@ -154,7 +154,7 @@ impl Out {
         self.text(format!(
             "--{boundary}\r\nContent-Type: application/json\r\n\r\n"
         ));
-        self.buffer.extend(shown.without_data("follows"));
+        self.without_data(shown).await;
         for attachment in &shown.attachments {
             if shown.has_data(attachment) {
                 let (name, length) = (
@@ -164,6 +164,7 @@ impl Out {
                 self.text(format!("\r\n--{boundary}\r\nContent-Disposition: attachment; filename*=UTF-8''{name}\r\nContent-Length: {length}\r\n\r\n"));
                 self.attachment(database, attachment.upload, 0..length, false)
                     .await?;
+                self.flush_if_full().await;
             }
         }
         self.text(format!("\r\n--{boundary}--"));

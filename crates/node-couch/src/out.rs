@@ -1,4 +1,7 @@
 //! Answers. A long one is made while the client takes it; if it fails after its first bytes, it breaks off.
+//!
+//! - Large data is [written](Out::write) in pieces, from a page that the caller has [reserved](super::memory::PageMemory).
+//! - A response waits for its client only in [`Out::flush`], so a slow client never suspends a read or holds the read's memory.
 
 use std::fmt::Display;
 use std::io::Write as _;
@@ -120,7 +123,7 @@ impl Making {
         tokio::select! {
             biased;
             Some(bytes) = self.receiver.recv() => Ok((bytes.into(), Some(self))),
-            out = &mut self.work => Ok(([self.receiver.try_recv().unwrap_or_default(), out?.buffer].concat().into(), None)),
+            out = &mut self.work => Ok((out?.buffer.into(), None)),
         }
     }
 }
@@ -128,6 +131,22 @@ impl Making {
 impl Out {
     pub(super) fn text(&mut self, text: impl Display) {
         write!(self.buffer, "{text}").expect("a Vec grows");
+    }
+
+    /// Sends data of any size without copying all of it into the buffer.
+    pub(super) async fn write(&mut self, bytes: &[u8]) {
+        for piece in bytes.chunks(SENT_AT_BYTES) {
+            self.flush_if_full().await;
+            self.buffer.extend_from_slice(piece);
+        }
+    }
+
+    /// Writes the members of a view's row.
+    pub(super) async fn key_and_value(&mut self, key: &str, value: &str) {
+        self.text(r#""key":"#);
+        self.write(key.as_bytes()).await;
+        self.text(r#","value":"#);
+        self.write(value.as_bytes()).await;
     }
 
     /// Begins the next element of the list.
@@ -161,8 +180,10 @@ impl Out {
         }
     }
 
+    /// Returns when the connection asks for the next frame.
     pub(super) async fn flush(&mut self) {
         // The receiver is dropped only with the work that sends.
         let _ = self.sender.send(std::mem::take(&mut self.buffer)).await;
+        let _ = self.sender.reserve().await;
     }
 }

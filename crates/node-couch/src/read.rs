@@ -13,10 +13,15 @@ use atoll_core::revisions::{Rev, keys};
 
 use super::call::{Call, QUERY_BYTES_MAX, REQUEST_BYTES_MAX};
 use super::error::Error;
+use super::memory::{self, PageMemory};
 use super::out::{self, Out};
 use super::shown::{Extras, Opened, PAGE, PAGE_BYTES, Shown};
 use super::{Result, incoming};
+use atoll_node_data::memory::Reservation;
 use atoll_node_data::{DataError, Database};
+
+/// The memory of one revision in the list of `open_revs`, and in the set of those that were sent.
+const REV_BYTES: usize = 256;
 
 /// A revision, or all leaves.
 #[derive(Deserialize)]
@@ -84,7 +89,9 @@ async fn with_data(call: Call, shown: Shown) -> Result<Response> {
     let media_type = boundary.as_ref().map_or(out::JSON.into(), |boundary| {
         format!("multipart/related; boundary=\"{boundary}\"")
     });
+    let held: Reservation = memory::hold(&call.database.data, shown.bytes())?;
     let answer = out::streamed(&media_type, |mut out| async move {
+        let _held: Reservation = held;
         match boundary {
             Some(boundary) => out.related(&call.database, &shown, &boundary).await?,
             None => out.document(&call.database, &shown).await?,
@@ -112,6 +119,8 @@ async fn open_revs(call: Call, id: String, mut extras: Extras, latest: bool) -> 
         }
         list => serde_json::from_str(list).map_err(|_| Error::bad_request("Invalid rev format"))?,
     };
+    let held: Reservation = memory::hold(&call.database.data, revs.len() * REV_BYTES)?;
+    let mut memory: PageMemory = call.page_memory(1);
     let wanted = revs
         .into_iter()
         .map(|rev| {
@@ -137,6 +146,7 @@ async fn open_revs(call: Call, id: String, mut extras: Extras, latest: bool) -> 
         latest,
     });
     out::streamed(&media_type, |mut out| async move {
+        let _held: Reservation = held;
         out.text(
             boundary
                 .as_ref()
@@ -144,7 +154,7 @@ async fn open_revs(call: Call, id: String, mut extras: Extras, latest: bool) -> 
         );
         let (mut done, mut sent) = (0, BTreeSet::new());
         while done < reading.wanted.len() {
-            for mut found in reading.page(&call.database, done).await? {
+            for mut found in reading.page(&call.database, done, &mut memory).await? {
                 if found.is_empty() {
                     out.open_rev(
                         &call.database,
@@ -180,10 +190,11 @@ pub(super) async fn bulk(mut call: Call, body: Body) -> Result<Response> {
         extras: Extras::of(&call.params)?,
         latest: call.params.flag("latest", false)?,
     });
+    let mut memory: PageMemory = call.page_memory(1);
     out::streamed(out::JSON, |mut out| async move {
         out.text(r#"{"results":["#);
         while out.rows < reading.wanted.len() {
-            for found in reading.page(&call.database, out.rows).await? {
+            for found in reading.page(&call.database, out.rows, &mut memory).await? {
                 let Wanted { id, rev, .. } = &reading.wanted[out.rows];
                 out.row(",").await;
                 out.text(format!(r#"{{"id":{},"docs":["#, json!(id)));
@@ -282,9 +293,14 @@ fn push_revs(text: &mut String, label: &str, revs: &[&Rev]) {
 
 impl Reading {
     /// What is found for each of the next few.
-    async fn page(self: &Arc<Self>, database: &Database, from: usize) -> Result<Vec<Vec<Shown>>> {
+    async fn page(
+        self: &Arc<Self>,
+        database: &Database,
+        from: usize,
+        memory: &mut PageMemory,
+    ) -> Result<Vec<Vec<Shown>>> {
         let reading = Arc::clone(self);
-        let read = database.read(move |reader| {
+        let read = memory.read(database, move |reader| {
             let (mut page, mut bytes, mut opened) = (Vec::new(), 0, None::<Opened<'_>>);
             for wanted in reading.wanted[from..].iter().take(PAGE) {
                 let id = reading.id.as_ref().unwrap_or(&wanted.id);
@@ -298,7 +314,7 @@ impl Reading {
                     break;
                 }
             }
-            Ok(page)
+            Ok((page, bytes))
         });
         Ok(read.await?)
     }
@@ -366,7 +382,7 @@ impl Out {
             }
             (Ok(shown), Some(_)) => {
                 self.text("\r\nContent-Type: application/json\r\n\r\n");
-                self.buffer.extend(shown.with_stubs());
+                self.without_data(&shown).await;
             }
         }
         self.text(

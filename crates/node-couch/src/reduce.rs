@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 use atoll_core::lenient;
 use atoll_functions::Failure;
 use atoll_functions::design::{Role, Source};
-use atoll_node_data::memory::Pool;
+use atoll_node_data::memory::{Pool, Reservation};
 use atoll_store::revisions::Span;
 
 use super::builtin::Builtin;
@@ -47,6 +47,10 @@ pub(super) struct Reduced {
 }
 
 impl Group {
+    fn bytes(&self) -> usize {
+        self.key.len() + self.prefix.len() + self.parts.iter().map(String::len).sum::<usize>()
+    }
+
     /// Combining only when the new parts outweigh the first keeps the work linear for a result that grows.
     fn should_combine(&self) -> bool {
         let mut sizes = self.parts.iter().map(String::len);
@@ -78,14 +82,15 @@ impl<'a> Reduction<'a> {
         })
     }
 
+    /// The memory of the group that is not complete yet.
+    pub(super) fn open_bytes(&self) -> usize {
+        self.open.as_ref().map_or(0, Group::bytes)
+    }
+
     /// The groups that the next step completes; `None` at the end.
     pub(super) async fn next(&mut self) -> Result<Option<Vec<Reduced>>> {
         let data = &self.index.database.data;
-        let part_bytes = self
-            .open
-            .as_ref()
-            .map_or(0, |open| open.parts.iter().map(String::len).sum());
-        let _parts = memory::hold(data, part_bytes)?;
+        let earlier: Reservation = memory::hold(data, self.open_bytes())?;
         let (mut span, prefix) = (
             self.span.clone(),
             self.open.as_ref().map(|open| open.prefix.clone()),
@@ -94,7 +99,7 @@ impl<'a> Reduction<'a> {
             .index
             .read(move |rows| Ok((rows.stretch(&mut span, prefix.as_deref())?, span)));
         let (stretch, mut complete);
-        ((stretch, self.span), complete) = (read.await?, Vec::new());
+        ((stretch, self.span), complete) = (read.await?, Vec::<Group>::new());
         match stretch {
             None if self.open.is_none() => return Ok(None),
             None => complete.extend(self.open.take()),
@@ -129,6 +134,9 @@ impl<'a> Reduction<'a> {
                 }
             }
         }
+        drop(earlier);
+        let complete_bytes: usize = complete.iter().map(Group::bytes).sum();
+        let _groups: Reservation = memory::hold(data, complete_bytes + self.open_bytes())?;
         if let Some(mut open) = self.open.take_if(|open| open.should_combine()) {
             open.parts = vec![self.combine(open.parts).await?];
             self.open = Some(open);

@@ -284,12 +284,7 @@ impl Shown {
 
     /// About what it takes in memory.
     pub(super) fn bytes(&self) -> usize {
-        self.json.len()
-            + self
-                .attachments
-                .iter()
-                .map(|one| 128 + one.name.len() + one.content_type.len())
-                .sum::<usize>()
+        self.json.len() + stub_bytes(&self.attachments)
     }
 
     pub(super) fn has_data(&self, attachment: &Attachment) -> bool {
@@ -304,25 +299,10 @@ impl Shown {
     }
 
     pub(super) fn with_stubs(&self) -> Vec<u8> {
-        self.without_data("stub")
-    }
-
-    /// `instead` marks the attachments whose data is wanted.
-    pub(super) fn without_data(&self, instead: &str) -> Vec<u8> {
         let mut json = self.json.clone();
         for (n, attachment) in self.attachments.iter().enumerate() {
             json.extend(begin(n, attachment).bytes());
-            json.extend(
-                end_without_data(
-                    attachment,
-                    if self.has_data(attachment) {
-                        instead
-                    } else {
-                        "stub"
-                    },
-                )
-                .bytes(),
-            );
+            json.extend(end_without_data(attachment, "stub").bytes());
         }
         json.extend(self.end().bytes());
         json
@@ -335,6 +315,14 @@ impl Shown {
             "}}"
         }
     }
+}
+
+/// Estimates the memory of attachments without their data.
+pub(super) fn stub_bytes(attachments: &[Attachment]) -> usize {
+    attachments
+        .iter()
+        .map(|one| 128 + one.name.len() + one.content_type.len())
+        .sum()
 }
 
 fn begin(
@@ -362,8 +350,9 @@ fn end_without_data(attachment: &Attachment, mark: &str) -> String {
 
 impl Out {
     pub(super) async fn document(&mut self, database: &Database, shown: &Shown) -> Result<()> {
-        self.buffer.extend_from_slice(&shown.json);
+        self.write(&shown.json).await;
         for (n, attachment) in shown.attachments.iter().enumerate() {
+            self.flush_if_full().await;
             self.text(begin(n, attachment));
             if shown.has_data(attachment) {
                 self.text(r#""data":""#);
@@ -379,8 +368,21 @@ impl Out {
                 self.text(end_without_data(attachment, "stub"));
             }
         }
-        self.text(shown.end());
+        self.write(shown.end().as_bytes()).await;
         Ok(())
+    }
+
+    /// The JSON part of a multipart response. Attachments whose data is wanted are marked `follows`.
+    pub(super) async fn without_data(&mut self, shown: &Shown) {
+        self.write(&shown.json).await;
+        for (n, attachment) in shown.attachments.iter().enumerate() {
+            self.flush_if_full().await;
+            let follows: bool = shown.has_data(attachment);
+            let mark: &str = if follows { "follows" } else { "stub" };
+            self.text(begin(n, attachment));
+            self.text(end_without_data(attachment, mark));
+        }
+        self.text(shown.end());
     }
 
     /// An object, with the document as one more member.
@@ -397,6 +399,7 @@ impl Out {
             self.document(database, shown).await?;
             self.text('}');
         }
+        self.flush_if_full().await;
         Ok(())
     }
 }

@@ -15,6 +15,7 @@ use super::call::Call;
 use super::design::Design;
 use super::error::Error;
 use super::index::{Definition, Index, Mapper, Page, Row};
+use super::memory::PageMemory;
 use super::out::{self, Out};
 use super::params::Params;
 use super::range::{self, Range};
@@ -31,6 +32,12 @@ struct Query {
     extras: Option<Extras>,
     tells_seq: bool,
     may_be_stale: bool,
+}
+
+/// A page of rows stays in memory while their documents are read one at a time.
+struct Pages {
+    rows: PageMemory,
+    document: PageMemory,
 }
 
 /// A value may name the document that `include_docs` brings.
@@ -62,6 +69,12 @@ pub(super) async fn query(
     }
     let index = call.indexes.get(&call.database, &definition).await?;
     Box::pin(index.update(may_be_stale)).await?;
+    // The pages may need the design document's memory.
+    drop((design, definition));
+    let mut pages = Pages {
+        rows: call.page_memory(1),
+        document: call.page_memory(1),
+    };
     out::streamed(out::JSON, |mut out| async move {
         for (n, params) in all.iter().enumerate() {
             if is_many {
@@ -74,7 +87,7 @@ pub(super) async fn query(
             }
             match query.group_level {
                 Some(level) => query.reduced(&mut out, &index, level).await?,
-                None => query.rows(&mut out, &index).await?,
+                None => query.rows(&mut out, &index, &mut pages).await?,
             }
         }
         out.end_results(all.len(), is_many);
@@ -137,12 +150,14 @@ impl Query {
             while out.rows < limit
                 && let Some(groups) = reduction.next().await?
             {
-                let bytes = groups.iter().map(Reduced::bytes).sum();
-                let _memory = memory::hold(&index.database.data, bytes)?;
+                let bytes: usize = groups.iter().map(Reduced::bytes).sum();
+                let _memory = memory::hold(&index.database.data, bytes + reduction.open_bytes())?;
                 for Reduced { key, value } in groups {
                     if skip.next().is_none() && out.rows < limit {
                         out.row(",\n").await;
-                        out.text(format_args!(r#"{{"key":{key},"value":{value}}}"#));
+                        out.text('{');
+                        out.key_and_value(&key, &value).await;
+                        out.text('}');
                     }
                 }
             }
@@ -151,7 +166,7 @@ impl Query {
         Ok(())
     }
 
-    async fn rows(&self, out: &mut Out, index: &Index) -> Result<()> {
+    async fn rows(&self, out: &mut Out, index: &Index, pages: &mut Pages) -> Result<()> {
         let Range {
             mut skip, limit, ..
         } = self.range;
@@ -171,10 +186,11 @@ impl Query {
             let mut is_over = false;
             while !is_over && out.rows < limit {
                 let wanted = skip.saturating_add(limit - out.rows).min(PAGE);
-                let (Page { rows, is_last }, rest, _memory) = index.page(span, wanted).await?;
+                let (Page { rows, is_last }, rest) =
+                    index.page(span, wanted, &mut pages.rows).await?;
                 (is_over, span) = (is_last, rest);
                 for row in rows.iter().skip(skip) {
-                    self.row(out, index, row).await?;
+                    self.row(out, index, row, &mut pages.document).await?;
                 }
                 skip = skip.saturating_sub(rows.len());
             }
@@ -183,20 +199,24 @@ impl Query {
         Ok(())
     }
 
-    async fn row(&self, out: &mut Out, index: &Index, row: &Row) -> Result<()> {
+    async fn row(
+        &self,
+        out: &mut Out,
+        index: &Index,
+        row: &Row,
+        memory: &mut PageMemory,
+    ) -> Result<()> {
         let Row { id, key, value, .. } = row;
         let value = match index.definition.mapper {
             Mapper::Function { .. } => value,
             Mapper::Fields(_) => "null",
         };
         out.row(",\n").await;
-        out.text(format_args!(
-            r#"{{"id":{},"key":{key},"value":{value}"#,
-            Json::from(id.as_str())
-        ));
+        out.text(format_args!(r#"{{"id":{},"#, Json::from(id.as_str())));
+        out.key_and_value(key, value).await;
         if let Some(extras) = &self.extras {
             out.text(r#","doc":"#);
-            match linked(index, row, extras.clone()).await? {
+            match linked(index, row, extras.clone(), memory).await? {
                 Some(shown) => out.document(&index.database, &shown).await?,
                 None => out.text(Json::Null),
             }
@@ -206,7 +226,12 @@ impl Query {
     }
 }
 
-async fn linked(index: &Index, row: &Row, extras: Extras) -> Result<Option<Shown>> {
+async fn linked(
+    index: &Index,
+    row: &Row,
+    extras: Extras,
+    memory: &mut PageMemory,
+) -> Result<Option<Shown>> {
     let object = Some(&row.value).filter(|value| value.starts_with('{'));
     let link: Link = object
         .and_then(|value| serde_json::from_str(value).ok())
@@ -215,13 +240,15 @@ async fn linked(index: &Index, row: &Row, extras: Extras) -> Result<Option<Shown
         link.id.unwrap_or_else(|| row.id.clone()),
         link.rev.as_deref().and_then(Rev::parse),
     );
-    let read = index.database.read(move |reader| {
+    let read = memory.read(&index.database, move |reader| {
         let Some(opened) = Opened::by_id(reader, &id)? else {
-            return Ok(None);
+            return Ok((None, 0));
         };
         let stored = opened.find(rev.as_ref().unwrap_or(&opened.document.winner.rev), false)?;
         let live = stored.first().filter(|stored| !stored.is_deleted);
-        Ok(live.map_or(Ok(None), |stored| opened.show(stored, &extras))?)
+        let shown: Option<Shown> = live.map_or(Ok(None), |stored| opened.show(stored, &extras))?;
+        let bytes: usize = shown.as_ref().map_or(0, Shown::bytes);
+        Ok((shown, bytes))
     });
     Ok(read.await?)
 }

@@ -3,6 +3,7 @@
 use atoll_store::revisions::{Document, Span};
 
 use super::Result;
+use super::memory::PageMemory;
 use super::shown::{Extras, Opened, PAGE, PAGE_BYTES, Shown};
 use atoll_node_data::Database;
 
@@ -31,10 +32,15 @@ impl Walk {
     }
 
     /// Perhaps none, among many deleted documents.
-    pub(super) async fn next(&mut self, database: &Database, wanted: usize) -> Result<Vec<Listed>> {
+    pub(super) async fn next(
+        &mut self,
+        database: &Database,
+        wanted: usize,
+        memory: &mut PageMemory,
+    ) -> Result<Vec<Listed>> {
         tokio::task::yield_now().await;
         let before = self.clone();
-        let read = database.read(move |reader| {
+        let read = memory.read(database, move |reader| {
             let (mut walk, mut page, mut bytes) = (before.clone(), Vec::new(), 0);
             let rows = reader.list(walk.field, &walk.span, PAGE)?;
             walk.is_over = rows.len() < PAGE;
@@ -52,13 +58,14 @@ impl Walk {
                     .as_ref()
                     .map_or(Ok(None), |extras| opened.winner(extras))?
                     .inspect(|shown| bytes += shown.bytes());
+                bytes += place.len() + opened.document.id().len();
                 page.push(Listed {
                     place,
                     document: opened.document,
                     shown,
                 });
             }
-            Ok((walk, page))
+            Ok(((walk, page), bytes))
         });
         let page;
         (*self, page) = read.await?;

@@ -108,6 +108,7 @@ pub(super) async fn copy(call: Call, source: String) -> Result<Response> {
         .collect::<Result<_>>()?;
     let body = attachments::revision(&call.database, &source, call.rev()?).await?;
     let (mut body, mut batch) = (body.ok_or_else(Error::missing)?, Batch::new(&call.database));
+    let _body: Reservation = attachments::hold(&call.database, &body)?;
     body.attachments.retain(|_| !id.starts_with(keys::LOCAL));
     let _share = call.http.body_share(4 * CHUNK_BYTES)?;
     for attachment in &mut body.attachments {

@@ -179,9 +179,13 @@ impl Definition {
                 );
                 let mut named = filter.as_ref().map(Selector::paths).unwrap_or_default();
                 named.extend(&paths);
+                let text_bytes: usize = texts.iter().map(String::len).sum();
+                let text_memory: Reservation =
+                    memory::hold(data, Projection::TEXT_COPIES * text_bytes)?;
                 let projection = Projection::of(&database.data, texts, named).await?;
                 let mut ids = ids.into_iter();
-                let mut key_memory = Growing::new(data, projection.reserved_bytes());
+                let mut key_memory =
+                    Growing::new(data, text_memory.bytes() + projection.reserved_bytes());
                 let mut failure: Option<Error> = None;
                 let rows = projection.map(&database.data, |text, document| {
                     let (id, document) = (ids.next()?, document.filter(|_| failure.is_none())?);
@@ -212,7 +216,7 @@ impl Definition {
                 if let Some(error) = failure {
                     return Err(error);
                 }
-                drop(key_memory);
+                drop((text_memory, key_memory));
                 let bytes: usize = rows.iter().flatten().map(Row::bytes).sum();
                 let held = memory::hold(data, WRITE_COPIES * bytes)?;
                 Ok((rows.into_iter().map(Vec::from_iter).collect(), held))

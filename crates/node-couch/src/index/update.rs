@@ -7,7 +7,7 @@ use tokio::sync::{Mutex, RwLock};
 
 use atoll_core::revisions::{Sequence, keys};
 use atoll_core::{ReplicaId, VersionVector};
-use atoll_node_data::memory::{Pool, Reservation};
+use atoll_node_data::memory::Pool;
 use atoll_node_data::{DataError, Database};
 use atoll_store::StoreError;
 use atoll_store::engine::EngineError;
@@ -15,6 +15,7 @@ use atoll_store::revisions::{Reader, Span, Totals};
 
 use super::definition::Mapped;
 use super::{Definition, Page, Row, Rows, Scratch};
+use crate::memory::PageMemory;
 use crate::shown::{Extras, Opened, PAGE_BYTES};
 use crate::{Result, memory, server};
 
@@ -87,17 +88,23 @@ impl Index {
         Ok(read.await.map_err(|_| DataError::EndedEarly)??)
     }
 
-    /// The first rows of a span, the rest of the span, and the memory of the rows.
+    /// The first rows of a span, and the rest of the span.
     pub(crate) async fn page(
         &self,
-        mut span: Span,
+        span: Span,
         limit: usize,
-    ) -> Result<(Page, Span, Reservation)> {
-        let (page, rest) = self
-            .read(move |rows| Ok((rows.read(&mut span, limit)?, span)))
-            .await?;
-        let held = memory::hold(&self.database.data, page.rows.iter().map(Row::bytes).sum())?;
-        Ok((page, rest, held))
+        memory: &mut PageMemory,
+    ) -> Result<(Page, Span)> {
+        loop {
+            let mut rest: Span = span.clone();
+            let found: (Page, Span) = self
+                .read(move |rows| Ok((rows.read(&mut rest, limit)?, rest)))
+                .await?;
+            let bytes: usize = found.0.rows.iter().map(Row::bytes).sum();
+            if let Some(found) = memory.keep(found, bytes).await? {
+                return Ok(found);
+            }
+        }
     }
 
     /// That of the last change that it has read.
@@ -136,9 +143,8 @@ impl Index {
                 documents,
                 deleted,
             } = self.changes(progress.clone()).await?;
-            if reached.era != goal.era {
-                goal = self.goal().await?;
-            }
+            // `documents` has no reservation until `Definition::rows`, so nothing may wait before that call.
+            let is_goal_stale: bool = reached.era != goal.era;
             let ids = Vec::from_iter(documents.iter().map(|document| document.id.clone()));
             let mut new = BTreeMap::from_iter(deleted.into_iter().map(|id| (id, Vec::new())));
             let (rows, held) = self.definition.rows(&self.database, documents).await?;
@@ -153,6 +159,9 @@ impl Index {
                 state.rows.replace(&new).map(|()| state.progress = reached)
             });
             stored.await.map_err(|_| DataError::EndedEarly)??;
+            if is_goal_stale {
+                goal = self.goal().await?;
+            }
         }
     }
 

@@ -22,9 +22,9 @@ use crate::call::Call;
 use crate::collation::{Collation, END};
 use crate::error::Error;
 use crate::index::{Index, Page, Row};
-use crate::memory::Growing;
+use crate::memory::{Growing, PageMemory, UNCOUNTED_BYTES};
 use crate::out::{self, Out};
-use crate::shown::{Opened, PAGE, PAGE_BYTES};
+use crate::shown::{Opened, PAGE, PAGE_BYTES, Shown};
 use crate::walk::{Listed, Walk};
 
 /// Of the documents that are sorted without an index.
@@ -40,8 +40,11 @@ struct Search {
     index: Option<Arc<Index>>,
     is_sorted: bool,
     examined: usize,
-    /// What is reserved for the parsed query.
-    query_bytes: usize,
+    document_memory: PageMemory,
+    /// For the rows of `index`, which include short documents.
+    row_memory: PageMemory,
+    /// For the documents that are sorted without an index, until they are sent.
+    sort_memory: Reservation,
     /// The sort keys and `fields` of the current page, which can repeat one value many times.
     page_memory: Option<Growing>,
 }
@@ -88,17 +91,16 @@ pub(crate) async fn find(call: Call, body: Body) -> Result<Response> {
         extras: Some(query.extras.clone()),
         is_over: query.limit == 0,
     };
-    let retained = call.retained.replace(None);
-    let query_bytes = retained.as_ref().map_or(0, Reservation::bytes);
-    call.retained.replace(retained);
     let mut search = Search {
+        document_memory: call.page_memory(Projection::TEXT_COPIES),
+        row_memory: call.page_memory(1),
+        sort_memory: call.database.data.memory().empty(Pool::Clients),
         database: call.database,
         query,
         walk,
         index,
         is_sorted,
         examined: 0,
-        query_bytes,
         page_memory: None,
     };
     out::streamed(out::JSON, move |mut out| async move {
@@ -137,7 +139,7 @@ impl Search {
             for Found { place, json } in found {
                 if skip.next().is_none() {
                     out.row(",\n").await;
-                    out.text(json);
+                    out.write(json.as_bytes()).await;
                     last = Some(place);
                 }
             }
@@ -148,8 +150,7 @@ impl Search {
     /// The first of all that match.
     async fn sorted(&mut self, wanted: usize) -> Result<Vec<Found>> {
         let (mut first, mut bytes, is_descending) =
-            (BTreeMap::new(), 0, self.query.sort.is_descending);
-        let mut memory = self.database.data.memory().empty(Pool::Requests);
+            (BTreeMap::new(), 0_usize, self.query.sort.is_descending);
         while !self.walk.is_over {
             for Found { place, json } in self.next(usize::MAX).await? {
                 let is_answered = |last: &Vec<u8>| {
@@ -180,8 +181,11 @@ impl Search {
                     return Err(Error::too_large(reason));
                 }
             }
-            memory.resize_or_reject(bytes).map_err(DataError::from)?;
+            let counted: usize = bytes.saturating_sub(UNCOUNTED_BYTES);
+            let held = self.sort_memory.resize_or_reject(counted);
+            held.map_err(DataError::from)?;
         }
+        self.document_memory.release();
         let mut found =
             Vec::from_iter(first.into_iter().map(|(place, json)| Found { place, json }));
         if is_descending {
@@ -212,7 +216,8 @@ impl Search {
         paths.extend(self.query.sort.paths.iter().chain(&self.query.fields));
         let projection = Projection::of(data, texts, paths).await?;
         let (mut names, mut examined) = (names.into_iter(), 0);
-        let mut held = Growing::new(data, self.query_bytes + projection.reserved_bytes());
+        let other_bytes: usize = self.document_memory.request_bytes() + projection.reserved_bytes();
+        let mut held = Growing::new(data, other_bytes);
         let mut reserved: Result<()> = Ok(());
         projection.map(data, |text, json| {
             if let Some((place, id)) = names
@@ -245,14 +250,15 @@ impl Search {
             };
             return Ok(self
                 .walk
-                .next(&self.database, size)
+                .next(&self.database, size, &mut self.document_memory)
                 .await?
                 .into_iter()
                 .filter_map(candidate)
                 .collect());
         };
         let (span, mut page, mut bytes) = (self.walk.span.clone(), Vec::new(), 0);
-        let (Page { rows, is_last }, _, _memory) = index.page(span, size).await?;
+        self.document_memory.release();
+        let (Page { rows, is_last }, _) = index.page(span, size, &mut self.row_memory).await?;
         for Row {
             place, id, value, ..
         } in rows
@@ -264,7 +270,7 @@ impl Search {
             let text = if value.starts_with('{') {
                 Some(value)
             } else {
-                self.stored(id.clone()).await?
+                self.stored(id.clone(), bytes).await?
             };
             bytes += text.as_ref().map_or(0, String::len);
             page.extend(text.map(|text| Candidate { place, id, text }));
@@ -273,13 +279,15 @@ impl Search {
         Ok(page)
     }
 
-    /// A document that its index has not kept.
-    async fn stored(&self, id: String) -> Result<Option<String>> {
+    /// A document that its index has not kept. It joins a page of `page_bytes`.
+    async fn stored(&mut self, id: String, page_bytes: usize) -> Result<Option<String>> {
         let extras = self.query.extras.clone();
-        let read = self.database.read(move |reader| {
+        let read = self.document_memory.read(&self.database, move |reader| {
             let live =
                 Opened::by_id(reader, &id)?.filter(|opened| !opened.document.winner.is_deleted);
-            Ok(live.map_or(Ok(None), |opened| opened.winner(&extras))?)
+            let shown: Option<Shown> = live.map_or(Ok(None), |opened| opened.winner(&extras))?;
+            let bytes: usize = page_bytes + shown.as_ref().map_or(0, Shown::bytes);
+            Ok((shown, bytes))
         });
         Ok(read.await?.map(|shown| shown.text()))
     }

@@ -22,20 +22,20 @@ pub(crate) struct Projection {
     /// Each text, and its reduced form if it is long.
     documents: Vec<(String, Option<String>)>,
     bytes: usize,
-    memory: [Reservation; 2],
+    memory: Reservation,
 }
 
 impl Projection {
-    /// Waits for the memory to evaluate `paths` in each text.
+    /// Each text is kept whole and in its reduced form.
+    pub(crate) const TEXT_COPIES: usize = 2;
+
+    /// Waits for the memory to evaluate `paths` in each text. The caller has reserved [`Projection::TEXT_COPIES`] of the texts.
     pub(crate) async fn of(
         data: &Data,
         texts: Vec<String>,
         paths: Vec<&Path>,
     ) -> Result<Projection> {
         let bytes: usize = texts.iter().map(String::len).sum();
-        let text_bytes = (2 * bytes).saturating_sub(2 * UNCOUNTED_BYTES);
-        let held = data.memory().admit_now(Pool::Clients, text_bytes);
-        let held = held.map_err(DataError::from)?;
         let (documents, tree_bytes) = data.work().run_sized(bytes, || {
             let mut paths = Vec::from_iter(paths.iter().map(|path| path.0.as_slice()));
             if bytes > SHORT_BYTES {
@@ -55,12 +55,12 @@ impl Projection {
         Ok(Projection {
             documents,
             bytes,
-            memory: [held, tree.map_err(DataError::from)?],
+            memory: tree.map_err(DataError::from)?,
         })
     }
 
     pub(crate) fn reserved_bytes(&self) -> usize {
-        self.memory.iter().map(Reservation::bytes).sum()
+        self.memory.bytes()
     }
 
     /// Calls `visit` in order with each document's whole text and its parsed fields.
