@@ -1,5 +1,6 @@
 //! Keys as they are at one instant.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use atoll_core::permission::Verb;
@@ -170,7 +171,32 @@ impl Data {
 
     /// Reads several keys at one instant, of any collections. `show` makes an item of each, and says how many bytes it
     /// has; beyond `bytes_max` of them there is no answer.
-    pub async fn read_many<T: Send + 'static>(
+    ///
+    /// A repeated key is read once, because a short item can take long to read, for example if the key is deleted.
+    pub async fn read_many<T: Clone + Send + 'static>(
+        &self,
+        keys: Vec<(CollectionName, Key)>,
+        bytes_max: usize,
+        show: impl Fn(&Lens<'_>, &Key, &Slots) -> (T, usize) + Send + 'static,
+    ) -> Result<(Vec<T>, VersionVector), DataError> {
+        let (distinct, positions) = without_repeats(keys);
+        let sized = move |lens: &Lens<'_>, key: &Key, slots: &Slots| -> ((T, usize), usize) {
+            let (item, bytes) = show(lens, key, slots);
+            ((item, bytes), bytes)
+        };
+        let (items, vector) = self.read_distinct(distinct, bytes_max, sized).await?;
+        if items.len() == positions.len() {
+            return Ok((items.into_iter().map(|(item, _)| item).collect(), vector));
+        }
+        let repeated = positions.iter().map(|at| &items[*at]);
+        if repeated.clone().map(|(_, bytes)| bytes).sum::<usize>() > bytes_max {
+            return Err(DataError::AnswerTooLarge { limit: bytes_max });
+        }
+        Ok((repeated.map(|(item, _)| item.clone()).collect(), vector))
+    }
+
+    /// Returns one item for each key.
+    async fn read_distinct<T: Send + 'static>(
         &self,
         keys: Vec<(CollectionName, Key)>,
         bytes_max: usize,
@@ -247,6 +273,20 @@ impl Data {
         };
         self.read_items(count, read_all, |items| items).await
     }
+}
+
+/// The distinct keys in their original order, and the position of each of `keys` among them.
+fn without_repeats(keys: Vec<(CollectionName, Key)>) -> (Vec<(CollectionName, Key)>, Vec<usize>) {
+    let mut known: HashMap<(CollectionName, Key), usize> = HashMap::with_capacity(keys.len());
+    let mut distinct: Vec<(CollectionName, Key)> = Vec::with_capacity(keys.len());
+    let mut positions: Vec<usize> = Vec::with_capacity(keys.len());
+    for key in keys {
+        positions.push(*known.entry(key).or_insert_with_key(|new| {
+            distinct.push(new.clone());
+            distinct.len() - 1
+        }));
+    }
+    (distinct, positions)
 }
 
 /// [Counts](recount) the remaining keys of a rejected read, because a later one can be larger.
