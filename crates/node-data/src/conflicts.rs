@@ -1,6 +1,7 @@
 //! The ledger: conflicts between versions, broken constraints and documents with branches, in order of detection.
 
 use std::cell::Cell;
+use std::cmp::Ordering;
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::ops::ControlFlow;
@@ -13,6 +14,7 @@ use atoll_core::{
     CollectionName, CollectionSpec, Content, Key, Path, Timestamp, VersionVector, view,
 };
 use atoll_node_access::Standing;
+use atoll_node_host::memory::Reservation;
 use atoll_store::engine::Read;
 use atoll_store::ledger::{self, Resolution, position};
 use atoll_store::query::{self, Conflict, Slots};
@@ -67,9 +69,19 @@ pub struct ConflictFilter {
 pub struct ConflictPage<T> {
     pub rows: Vec<T>,
     pub next: Option<(Timestamp, ConflictId)>,
+    /// Covers the rows while the caller serializes them.
+    _memory: Reservation,
 }
 
 type Place = (Timestamp, ConflictId);
+
+/// The rows of the sources that were read so far.
+#[derive(Default)]
+struct Page {
+    rows: Vec<Row>,
+    /// The nearest place at which a source stopped, or at which the rows were truncated.
+    next: Option<Place>,
+}
 
 /// A row of the ledger.
 pub enum Row {
@@ -317,9 +329,9 @@ impl ConflictFilter {
         read: &dyn Read,
         catalog: &Catalog,
         bounds: Option<&Standing>,
-    ) -> Result<ConflictPage<Row>, StoreError> {
-        let ConflictPage { mut rows, next } = self.versions(read, catalog, bounds)?;
-        let mut ends = Vec::from_iter(next);
+    ) -> Result<Page, StoreError> {
+        let mut page: Page = self.versions(read, catalog, bounds)?;
+        self.truncate(&mut page);
         for index in catalog.indexes.iter().filter(|index| {
             self.is_in(&index.collection)
                 && index
@@ -327,17 +339,19 @@ impl ConflictFilter {
                     .constraints()
                     .any(|constraint| self.has(constraint.name(), true))
         }) {
-            let mut offer = self.collector(bounds, &mut rows, &mut ends);
-            violations::of_index(read, catalog, index, self.span.clone(), &mut |row| {
-                offer(Row::Broken(row))
+            self.add_source(&mut page, bounds, |offer| {
+                violations::of_index(read, catalog, index, self.span.clone(), &mut |row| {
+                    offer(Row::Broken(row))
+                })
             })?;
         }
         let is_wanted =
             |spec: &&CollectionSpec| self.has(branches::KIND, true) && self.is_in(&spec.name);
         for spec in catalog.of_revisions().filter(is_wanted) {
-            let mut offer = self.collector(bounds, &mut rows, &mut ends);
-            branches::list(read, &spec.name, self.span.clone(), &mut |row| {
-                offer(Row::Branches(row))
+            self.add_source(&mut page, bounds, |offer| {
+                branches::list(read, &spec.name, self.span.clone(), &mut |row| {
+                    offer(Row::Branches(row))
+                })
             })?;
         }
         let has_records = self.has_records && self.is_open != Some(true);
@@ -346,55 +360,79 @@ impl ConflictFilter {
             .keys()
             .filter(|name| has_records && self.is_in(name))
         {
-            let mut offer = self.collector(bounds, &mut rows, &mut ends);
-            resolved::list(read, name, self.span.clone(), |record| {
-                let mut row = Resolved::decode(name, record)?;
-                row.is_reopened = derived_row(read, catalog, row.place.1)?.is_some();
-                Ok(offer(Row::Resolved(row)))
+            self.add_source(&mut page, bounds, |offer| {
+                resolved::list(read, name, self.span.clone(), |record| {
+                    let mut row = Resolved::decode(name, record)?;
+                    row.is_reopened = derived_row(read, catalog, row.place.1)?.is_some();
+                    Ok(offer(Row::Resolved(row)))
+                })
             })?;
         }
         for mut row in drops(catalog) {
             let (time, id) = row.place();
             if self.span.contains(&position(time, id)) && row.narrow(bounds) && self.takes(&row) {
-                rows.push(row);
+                page.rows.push(row);
             }
         }
-        let order = |a: &Place, b: &Place| {
-            if self.span.is_descending {
-                b.cmp(a)
-            } else {
-                a.cmp(b)
-            }
-        };
-        let mut next = ends.into_iter().min_by(order);
-        rows.retain(|row| next.is_none_or(|end| order(&row.place(), &end).is_le()));
-        rows.sort_by(|a, b| order(&a.place(), &b.place()));
-        let mut fits = self.room();
-        if let Some(end) = rows.iter().position(|row| !fits(row)) {
-            rows.truncate(end);
-            next = rows.last().map(Row::place);
-        }
-        Ok(ConflictPage { rows, next })
+        self.truncate(&mut page);
+        Ok(page)
     }
 
-    /// Collects the wanted rows of one source, and returns whether that source should continue.
-    fn collector<'a>(
-        &'a self,
-        bounds: Option<&'a Standing>,
-        rows: &'a mut Vec<Row>,
-        ends: &'a mut Vec<Place>,
-    ) -> impl FnMut(Row) -> bool + 'a {
-        let (mut fits, mut effort) = (self.room(), 0);
-        move |mut row: Row| {
+    /// Merges the wanted rows of one source into `page`, so that memory does not grow with the number of sources.
+    ///
+    /// `list` offers its rows in order, until that returns `false`.
+    fn add_source(
+        &self,
+        page: &mut Page,
+        bounds: Option<&Standing>,
+        list: impl FnOnce(&mut dyn FnMut(Row) -> bool) -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
+        let (mut fits, mut effort) = (self.room(), 0_usize);
+        list(&mut |mut row: Row| -> bool {
+            let place: Place = row.place();
+            if self.is_beyond(place, page.next) {
+                return false;
+            }
             effort += LOOKUP_EFFORT + row.bytes() / 1024;
-            let (place, mut continues) = (row.place(), effort < self.effort_max);
+            let mut continues: bool = effort < self.effort_max;
             // Narrowing comes first, so that a search cannot match a key that the caller may not read.
             if row.narrow(bounds) && self.takes(&row) {
                 continues &= fits(&row);
-                rows.push(row);
+                page.rows.push(row);
             }
-            ends.extend((!continues).then_some(place));
+            if !continues {
+                page.next = Some(place);
+            }
             continues
+        })?;
+        // Most sources change nothing.
+        if effort > 0 {
+            self.truncate(page);
+        }
+        Ok(())
+    }
+
+    /// Sorts the rows, and keeps those that belong on the page.
+    fn truncate(&self, page: &mut Page) {
+        let Page { rows, next } = page;
+        rows.retain(|row| !self.is_beyond(row.place(), *next));
+        rows.sort_by(|a, b| self.order(a.place(), b.place()));
+        let mut fits = self.room();
+        if let Some(end) = rows.iter().position(|row| !fits(row)) {
+            rows.truncate(end);
+            *next = rows.last().map(Row::place);
+        }
+    }
+
+    fn is_beyond(&self, place: Place, end: Option<Place>) -> bool {
+        end.is_some_and(|end| self.order(place, end).is_gt())
+    }
+
+    fn order(&self, a: Place, b: Place) -> Ordering {
+        if self.span.is_descending {
+            b.cmp(&a)
+        } else {
+            a.cmp(&b)
         }
     }
 
@@ -404,7 +442,7 @@ impl ConflictFilter {
         read: &dyn Read,
         catalog: &Catalog,
         bounds: Option<&Standing>,
-    ) -> Result<ConflictPage<Row>, StoreError> {
+    ) -> Result<Page, StoreError> {
         let (mut rows, mut contests, mut fits) = (Vec::new(), Contests::default(), self.room());
         let (effort, mut last, mut next) = (Cell::new(0_usize), None, None);
         let is_full = Cell::new(false);
@@ -459,7 +497,7 @@ impl ConflictFilter {
             },
         )?;
         let rows = rows.into_iter().collect::<Result<_, _>>()?;
-        Ok(ConflictPage { rows, next })
+        Ok(Page { rows, next })
     }
 }
 
@@ -478,14 +516,14 @@ impl Data {
             lens(&catalog, collection)?;
         }
         let (declared, listed) = (catalog.clone(), wanted.clone());
-        let (ConflictPage { mut rows, next }, vector) = self
+        let (Page { mut rows, next }, vector) = self
             .long_read(
                 crate::Retains::PAGE,
                 move |_, read| listed.list(read, &declared, bounds.as_deref()),
                 |_, page, vector| Ok((page, vector)),
             )
             .await?;
-        let _memory = self.hold_loaded(rows.iter().map(Row::bytes).sum())?;
+        let memory: Reservation = self.hold_loaded(rows.iter().map(Row::bytes).sum())?;
         for row in &mut rows {
             self.ask_function(&catalog, row).await?;
         }
@@ -493,7 +531,12 @@ impl Data {
         let rows = self
             .run(move |_| Ok(rows.iter().map(|row| show(&catalog, row)).collect()))
             .await?;
-        Ok((ConflictPage { rows, next }, vector))
+        let page: ConflictPage<T> = ConflictPage {
+            rows,
+            next,
+            _memory: memory,
+        };
+        Ok((page, vector))
     }
 
     /// Reads one row; `None` when there is none of that id.
@@ -611,4 +654,86 @@ fn is_replaced(
         above.contains(path) && !slot.siblings.is_empty() && !view::shows_object(&lens, slot)
     });
     Ok(!stands(first.dot) || !stands(second.dot) || is_hidden)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SOURCES: u64 = 5;
+    const ROWS: u64 = 40;
+
+    fn row_at(time: u64) -> Row {
+        Row::Branches(Branches {
+            id: ConflictId(0),
+            collection: "c".parse().unwrap(),
+            key: "k".parse().unwrap(),
+            detected: Timestamp(time),
+            leaves: Vec::new(),
+        })
+    }
+
+    /// Reads a page from sources whose rows alternate.
+    fn page_of(filter: &ConflictFilter) -> Page {
+        let mut page = Page::default();
+        for source in 0..SOURCES {
+            let mut times: Vec<u64> = (0..ROWS).filter(|time| time % SOURCES == source).collect();
+            times.retain(|time| {
+                filter
+                    .span
+                    .contains(&position(Timestamp(*time), ConflictId(0)))
+            });
+            if filter.span.is_descending {
+                times.reverse();
+            }
+            let added = filter.add_source(&mut page, None, |offer| {
+                for time in times {
+                    if !offer(row_at(time)) {
+                        break;
+                    }
+                }
+                Ok(())
+            });
+            assert!(added.is_ok() && page.rows.len() <= filter.limit);
+        }
+        page
+    }
+
+    #[test]
+    fn a_listing_keeps_one_page_between_sources_and_lists_each_row_once() {
+        for (is_descending, limit, effort_max) in [
+            (false, 1_usize, usize::MAX),
+            (false, 7, usize::MAX),
+            (true, 7, usize::MAX),
+            (false, 100, 2 * LOOKUP_EFFORT),
+            (true, 7, 2 * LOOKUP_EFFORT),
+        ] {
+            let mut filter = ConflictFilter {
+                collection: None,
+                kind: None,
+                is_open: None,
+                has_records: false,
+                span: Span {
+                    is_descending,
+                    ..Span::default()
+                },
+                key: None,
+                search: None,
+                effort_max,
+                limit,
+                bytes_max: usize::MAX,
+            };
+            let mut listed: Vec<u64> = Vec::new();
+            loop {
+                let Page { rows, next } = page_of(&filter);
+                listed.extend(rows.iter().map(|row| row.place().0.0));
+                let Some((time, id)) = next else { break };
+                filter.span.pass(&position(time, id));
+            }
+            if is_descending {
+                listed.reverse();
+            }
+            assert_eq!(listed, Vec::from_iter(0..ROWS));
+        }
+    }
 }

@@ -110,7 +110,8 @@ fn seen(
     {
         return Ok(None);
     }
-    let (named, mut holders) = (state.holders(index, &value, NAMED_MAX)?, Vec::new());
+    let named = state.holders(index, &value, NAMED_MAX)?;
+    let mut holders: Vec<(Key, Version)> = Vec::new();
     let mut rows = named.len();
     if rows == NAMED_MAX {
         rows = 0;
@@ -131,7 +132,14 @@ fn seen(
         if let Some((_, mut version)) = shown {
             // A row neither shows nor counts the ancestors and the losing siblings.
             version.provenance.keeps = Keeps::Nothing;
-            holders.push((key, version.detached()));
+            let mut version: Version = version.detached();
+            // The holders have the same value, so they share one buffer.
+            if let Some((_, last)) = holders.last()
+                && last.content == version.content
+            {
+                version.content.clone_from(&last.content);
+            }
+            holders.push((key, version));
         }
     }
     let count = holders.len() + unnamed;
