@@ -11,6 +11,7 @@ use atoll_api::http::{
     Question, RawJson,
 };
 use atoll_core::{Content, Value};
+use atoll_node_data::memory::Pool;
 use atoll_node_data::{Resolved, Row, Versions};
 use atoll_node_http::Refused;
 
@@ -21,6 +22,8 @@ use crate::{Answer, V1, conflicts, inspect, ledger_row, reply};
 
 /// Planning one version looks at all the others, so further versions get the result of the last planned one.
 const PLANNED_VERSIONS_MAX: usize = 8;
+/// The first read of a conflict reserves two copies of its values, and the second needs four beside them.
+const COPIES: usize = 6;
 
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -35,6 +38,9 @@ pub(crate) async fn get(http: V1, Path(id): Path<String>, request: Request) -> A
     }
     // Read first, so that its tag never covers a write that the question has not seen.
     let recorded = Standing::read(&http, &id, Scope::Recorded).await?;
+    http.data()
+        .memory()
+        .check(Pool::Reads, COPIES * recorded.bytes())?;
     let standing = Standing::reread(&http, &id, Scope::Current).await?;
     let mut detail = ConflictDetail::from(standing.question());
     if let Row::Versions(row) = &standing.row {

@@ -252,6 +252,8 @@ impl Settling<'_> {
     async fn key(&self, places: Vec<Place>) -> Result<Vec<Outcome>, Refused> {
         let mut outcomes = Vec::new();
         for mut place in places {
+            // Small reads complete without waiting, and a request can name one conflict thousands of times.
+            tokio::task::coop::consume_budget().await;
             let mut outcome = Ok(None);
             for _ in 0..ATTEMPTS {
                 outcome = Box::pin(self.place(&mut place)).await;

@@ -9,6 +9,7 @@ use atoll_api::merge::{self, Json, Merged};
 use atoll_core::expiry::{self, Expiry};
 use atoll_core::intent::{Action, Intent, Precondition};
 use atoll_core::{CollectionName, Content, Key, depth, types, view};
+use atoll_node_data::memory::{MemoryBudget, Pool, Reservation};
 use atoll_node_data::{Data, Found, Row, Versions, Wanted};
 use atoll_node_http::Refused;
 
@@ -18,8 +19,12 @@ use crate::{V1, conflicts, ledger_row};
 
 /// Starts the tags of [`Scope::Recorded`]. Other tags are hexadecimal.
 pub(super) const RECORDED: &str = "r";
-/// A conflict with more bytes of values waits for its turn.
+/// A conflict with more bytes of values waits for its turn, and reserves memory.
 const LARGE_BYTES: usize = 256 << 10;
+/// The values are held as read and as shown.
+const COPIES: usize = 2;
+/// All permits of `large_conflicts`.
+const TURNS: u32 = 2;
 
 /// Which versions there are to choose from.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -37,6 +42,7 @@ pub(super) struct Standing {
     /// Of a row of versions that still disagree.
     pub(super) contest: Option<Contest>,
     data: Data,
+    _memory: Option<Reservation>,
     _turn: Option<OwnedSemaphorePermit>,
 }
 
@@ -101,27 +107,51 @@ async fn read_row(http: &V1, id: &str) -> Result<Row, Refused> {
 impl Standing {
     pub(super) async fn read(http: &V1, id: &str, scope: Scope) -> Result<Standing, Refused> {
         let row = read_row(http, id).await?;
-        if row.bytes() <= LARGE_BYTES {
-            return Standing::of(http, row, scope, None).await;
+        let mut bytes: usize = row.bytes();
+        if bytes <= LARGE_BYTES {
+            // A small row can be about a large object.
+            let standing: Standing = Standing::of(http, row, scope).await?;
+            bytes = standing.bytes();
+            if bytes <= LARGE_BYTES {
+                return Ok(standing);
+            }
+        } else {
+            drop(row);
         }
-        drop(row);
-        let turn = Arc::clone(&http.0.large_conflicts).acquire_owned().await;
-        let row = read_row(http, id).await?;
-        Standing::of(http, row, scope, turn.ok()).await
+        Box::pin(Standing::read_large(http, id, scope, bytes)).await
+    }
+
+    /// Reads the conflict again in its turn, so that a waiting request holds no values.
+    async fn read_large(
+        http: &V1,
+        id: &str,
+        scope: Scope,
+        expected_bytes: usize,
+    ) -> Result<Standing, Refused> {
+        let budget: &MemoryBudget = http.data().memory();
+        // Otherwise, two conflicts of one request could deny each other the memory.
+        let runs_alone: bool = COPIES * expected_bytes > budget.capacity(Pool::Clients) / 2;
+        let turn = Arc::clone(&http.0.large_conflicts)
+            .acquire_many_owned(if runs_alone { TURNS } else { 1 })
+            .await;
+        let row: Row = read_row(http, id).await?;
+        let mut memory: Reservation = budget.admit_now(Pool::Clients, COPIES * row.bytes())?;
+        let standing: Standing = Standing::of(http, row, scope).await?;
+        memory.resize_or_reject(COPIES * standing.bytes())?;
+        Ok(Standing {
+            _memory: Some(memory),
+            _turn: turn.ok(),
+            ..standing
+        })
     }
 
     /// For a caller that holds an earlier read of the conflict, and would deadlock if it waited for a second turn.
     pub(super) async fn reread(http: &V1, id: &str, scope: Scope) -> Result<Standing, Refused> {
         let row = read_row(http, id).await?;
-        Standing::of(http, row, scope, None).await
+        Standing::of(http, row, scope).await
     }
 
-    async fn of(
-        http: &V1,
-        row: Row,
-        scope: Scope,
-        turn: Option<OwnedSemaphorePermit>,
-    ) -> Result<Standing, Refused> {
+    async fn of(http: &V1, row: Row, scope: Scope) -> Result<Standing, Refused> {
         let (mut shown, mut contest) = (ledger_row::readable(&http.node().catalog(), &row), None);
         if let Row::Versions(versions) = &row {
             contest = Box::pin(contest_of(http, versions, scope, &mut shown)).await?;
@@ -131,8 +161,15 @@ impl Standing {
             shown,
             contest,
             data: http.data().clone(),
-            _turn: turn,
+            _memory: None,
+            _turn: None,
         })
+    }
+
+    /// The size of its values. A row and its slot mostly have the same versions, so only the larger one counts.
+    pub(super) fn bytes(&self) -> usize {
+        let slot_bytes: usize = self.contest.as_ref().map_or(0, |it| it.slot.bytes());
+        self.row.bytes().max(slot_bytes)
     }
 
     /// `None` when nothing is left to settle.

@@ -1,18 +1,24 @@
 //! The current state of the slot that a conflict between versions is about.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
+use serde_json::value::RawValue;
 
 use atoll_api::merge::Json;
 use atoll_core::intent::Intent;
 use atoll_core::state::SlotName;
 use atoll_core::types::mixed::{Kind, inspect};
 use atoll_core::view::{self, Answer, Lens};
-use atoll_core::{Content, DataType, Key, Path, UpdateDelete, Value, Version, types};
+use atoll_core::{Content, DataType, Key, Level, Path, UpdateDelete, Value, Version, types};
 use atoll_node_data::Found;
 use atoll_node_http::Refused;
 
 use super::question::{read_key, unchanged};
 use crate::{V1, ledger_row};
+
+/// A larger Document is not kept for a PUT, once the operation `merge` is available.
+const REPLACEABLE_BYTES_MAX: usize = 128 << 10;
 
 pub(super) struct SlotState {
     pub(super) versions: Vec<Version>,
@@ -35,10 +41,23 @@ pub(super) struct KeyState {
     pub(super) unchanged: Intent,
     /// A write of a field would also decide that the key stays.
     pub(super) waits_for_key: bool,
-    /// The whole Document, unless another of its fields has an open conflict, which a PUT would resolve.
+    /// The whole Document around a field, unless it is large, or another field has an open conflict, which a PUT would resolve.
     pub(super) replaceable: Option<Value>,
     /// The Document that `DeleteWins` hides.
     pub(super) survivor: Option<Value>,
+}
+
+impl SlotState {
+    /// The size of its values, which can include a whole Document.
+    pub(super) fn bytes(&self) -> usize {
+        let documents: [Option<&Value>; 2] = match &self.target {
+            Target::Key(key) => [key.replaceable.as_ref(), key.survivor.as_ref()],
+            Target::Redis(..) => [None, None],
+        };
+        let values = documents.into_iter().flatten().chain(&self.current);
+        let versions = self.versions.iter().map(|one| one.content.value_bytes());
+        values.map(|value| value.data.len()).chain(versions).sum()
+    }
 }
 
 pub(super) async fn read(http: &V1, at: &SlotName) -> Result<SlotState, Refused> {
@@ -122,7 +141,10 @@ fn of_key(found: &Found<'_>, key: &Key, path: &Path) -> SlotState {
                 slots,
             ));
         }
-        state.replaceable = document.filter(|_| !has_others);
+        state.replaceable = document.filter(|whole| {
+            let is_small: bool = whole.data.len() <= REPLACEABLE_BYTES_MAX;
+            !has_others && !path.is_root() && (is_small || lens.level < Level::DOCUMENT_MERGES)
+        });
     }
     SlotState {
         versions: slot_at(path)
@@ -143,9 +165,19 @@ fn merged_value(answer: Answer) -> Option<Value> {
     }
 }
 
+/// A missing last member is `null`.
 fn member(document: &Value, path: &Path) -> Option<Value> {
-    let mut json = Json::parse(str::from_utf8(&document.data).ok()?)?;
-    Some(Value::json(member_mut(&mut json, path)?.to_string()))
+    let mut text: &str = str::from_utf8(&document.data).ok()?;
+    for name in path.segments() {
+        let found: Option<&RawValue> = members(text)?.remove(str::from_utf8(&name).ok()?);
+        text = found.map_or("null", RawValue::get);
+    }
+    Some(Value::json(text.to_owned()))
+}
+
+/// The members of an object as text, because a parsed array can take 40 times its size. `None` for other values.
+pub(super) fn members(text: &str) -> Option<BTreeMap<String, &RawValue>> {
+    serde_json::from_str(text).ok()
 }
 
 /// A missing last member is added as `null`.
@@ -160,4 +192,30 @@ pub(super) fn member_mut<'a>(document: &'a mut Json, path: &Path) -> Option<&'a 
             .or_insert_with(super::writes::null);
     }
     Some(json)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_member_is_extracted_without_parsing_its_value() {
+        // Parsing would sort the members of the array's element.
+        let whole: &str = r#"{"a":{"list":[{"z":1,"y":2}]},"b\"":1}"#;
+        let cases: [(&[&str], Option<&str>); 6] = [
+            (&[], Some(whole)),
+            (&["a"], Some(r#"{"list":[{"z":1,"y":2}]}"#)),
+            (&["b\""], Some("1")),
+            (&["a", "missing"], Some("null")),
+            (&["missing", "a"], None),
+            (&["a", "list", "0"], None),
+        ];
+        for (names, expected) in cases {
+            let path: Path = names
+                .iter()
+                .fold(Path::root(), |path, name| path.child(name.as_bytes()));
+            let found: Option<Value> = member(&Value::json(whole), &path);
+            assert_eq!(found, expected.map(Value::json), "{names:?}");
+        }
+    }
 }

@@ -1,6 +1,6 @@
 //! What an answer writes, for each kind of row.
 
-use atoll_api::http::Reason;
+use atoll_api::http::{Reason, VALUE_BYTES_MAX};
 use atoll_api::merge::Json;
 use atoll_core::constraint::Constraint;
 use atoll_core::content::Class;
@@ -11,7 +11,8 @@ use atoll_core::revisions::{Answer, Body, Change, Edit, Edits, keys};
 use atoll_core::state::{LedgerRow, SlotName};
 use atoll_core::types::mixed::inspect::{self, Assignment};
 use atoll_core::types::mixed::{self, Kind, names};
-use atoll_core::{CollectionName, Content, DataType, Dot, Path, Value};
+use atoll_core::{CollectionName, Content, DataType, Dot, Path, Value, depth};
+use atoll_node_data::memory::Pool;
 use atoll_node_data::{Database, Row, Write, lens};
 use atoll_node_http::{Refused, path};
 use atoll_store::revisions::conflicts::Branches;
@@ -19,7 +20,7 @@ use atoll_store::violations::Violation;
 
 use super::CHANGED;
 use super::question::{Contest, Scope, Standing, body_of, read_key, unchanged};
-use super::target::{KeyState, Target, member_mut};
+use super::target::{KeyState, Target, member_mut, members};
 use crate::V1;
 use crate::query::invalid;
 
@@ -62,7 +63,9 @@ pub(super) async fn plan(http: &V1, standing: &Standing, choice: &Choice) -> Res
         (Row::Versions(versions), Some(contest)) => {
             let row = &versions.conflict.row;
             match &contest.slot.target {
-                Target::Key(key) => of_versions(http, standing, row, contest, key, chosen)?,
+                Target::Key(key) => http.data().work().run_sized(contest.slot.bytes(), || {
+                    of_versions(http, standing, row, contest, key, chosen)
+                })?,
                 Target::Redis(kind, seen) => {
                     let assignment = of_element(&row.at, *kind, contest, chosen)?;
                     let batch = http
@@ -80,6 +83,7 @@ pub(super) async fn plan(http: &V1, standing: &Standing, choice: &Choice) -> Res
     for intent in &mut intents {
         http.data()
             .check_right(Verb::Write, &intent.collection, intent.key.as_str())?;
+        check_parsable(http, intent.action.payload())?;
         intent.action.check(
             lens(&http.node().catalog(), &intent.collection)?
                 .spec
@@ -88,6 +92,16 @@ pub(super) async fn plan(http: &V1, standing: &Standing, choice: &Choice) -> Res
         intent.expiry.take_if(|_| intent.action == Action::Delete);
     }
     Ok(Plan::Keys(intents))
+}
+
+/// A stored Document can exceed the size of any value that a client may send. Like the versions of a merge, its tree may take a
+/// quarter of the memory for large requests.
+fn check_parsable(http: &V1, json: &[u8]) -> Result<(), Refused> {
+    if json.len() > VALUE_BYTES_MAX {
+        let tree_bytes: usize = http.data().work().run_here(|| depth::tree_bytes(json));
+        http.data().memory().check(Pool::Requests, 4 * tree_bytes)?;
+    }
+    Ok(())
 }
 
 pub(super) fn choose(standing: &Standing, choice: &Choice) -> Result<Chosen, Refused> {
@@ -203,6 +217,7 @@ fn of_element(
 
 /// Writes one part of a Document, and resolves no conflict of another field.
 fn set_field(
+    http: &V1,
     path: &Path,
     contest: &Contest,
     key: &KeyState,
@@ -213,7 +228,8 @@ fn set_field(
     // A merge patch cannot store `null`.
     if value == null() || (is_new && has_null(&value)) {
         // Unlike the operation `merge`, a PUT works at every feature level.
-        if let Some(mut document) = key.replaceable.as_ref().map(json_of).transpose()?
+        let parse = |whole: &Value| check_parsable(http, &whole.data).and_then(|()| json_of(whole));
+        if let Some(mut document) = key.replaceable.as_ref().map(parse).transpose()?
             && let Some(member) = member_mut(&mut document, path)
         {
             *member = value;
@@ -227,7 +243,10 @@ fn set_field(
     }
     omit_nulls(&mut value);
     if let Some(current) = contest.slot.current.as_ref().filter(|_| is_new) {
-        remove_others(&mut value, &json_of(current)?);
+        remove_others(
+            &mut value,
+            str::from_utf8(&current.data).unwrap_or_default(),
+        );
     }
     let first = (value != null()).then(|| patch(&path.pointer(), value));
     Ok(intents_for(key, first.into_iter().chain(merge)))
@@ -246,10 +265,10 @@ fn omit_nulls(value: &mut Json) {
 }
 
 /// Makes a merge patch remove the members of `current` that it does not have.
-fn remove_others(wanted: &mut Json, current: &Json) {
-    if let (Json::Object(wanted), Json::Object(current)) = (wanted, current) {
-        for (name, old) in current {
-            remove_others(wanted.entry(name.clone()).or_insert_with(null), old);
+fn remove_others(wanted: &mut Json, current: &str) {
+    if let Json::Object(wanted) = wanted {
+        for (name, old) in members(current).unwrap_or_default() {
+            remove_others(wanted.entry(name).or_insert_with(null), old.get());
         }
     }
 }
@@ -308,11 +327,11 @@ fn of_versions(
         // A version of a Document has the fields that its writer named, and no others.
         (DataType::Document, None, Some(value)) if !is_new && !is_whole => match &key.survivor {
             Some(document) => Action::Put(document.clone()),
-            None => return set_field(&row.at.path, contest, key, json_of(&value)?, false),
+            None => return set_field(http, &row.at.path, contest, key, json_of(&value)?, false),
         },
         (DataType::Register | DataType::Document, None, Some(value)) => Action::Put(value),
         (DataType::Document, Some(_), Some(value)) => {
-            return set_field(&row.at.path, contest, key, json_of(&value)?, is_new);
+            return set_field(http, &row.at.path, contest, key, json_of(&value)?, is_new);
         }
         (DataType::Document, Some(field), None) => patch(field, null()),
         (DataType::Map, Some(field), Some(value)) => ops("/put", json_of(&value)?.at(field)),

@@ -4,6 +4,7 @@
 mod changes;
 mod conditions;
 mod hostile;
+mod large_keys;
 mod mirroring;
 mod pages;
 mod proxies;

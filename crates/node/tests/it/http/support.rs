@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use atoll_node::{Node, NodeConfig, Running};
+use atoll_node::{Node, NodeConfig, Running, Surroundings};
 use reqwest::{Client, Method, RequestBuilder, Response, StatusCode};
 use serde_json::Value;
 use tempfile::TempDir;
@@ -42,6 +42,27 @@ impl Store {
         );
         let config = NodeConfig::from_yaml("node.yaml", &text).unwrap();
         let running = Node::start_on(config, listener).await.unwrap();
+        Store {
+            base: format!("http://{}", running.address()),
+            client: Client::builder().build().unwrap(),
+            running,
+            _data: data,
+        }
+    }
+
+    /// A node that plans for a memory limit, with other collections.
+    pub(crate) async fn start_limited(limit_mib: usize, collections: &str) -> Store {
+        let data: TempDir = tempfile::tempdir().unwrap();
+        let text: String = format!(
+            "store: {{name: shop, id: 00000000000000aa}}\nregion: eu\nlisten: 127.0.0.1:0\ndata: {}\ncollections: {collections}\n",
+            data.path().display()
+        );
+        let config = NodeConfig::from_yaml("node.yaml", &text).unwrap();
+        let surroundings = Surroundings {
+            memory_limit_bytes: Some(limit_mib << 20),
+            ..Surroundings::default()
+        };
+        let running: Running = Node::start_in(config, surroundings).await.unwrap();
         Store {
             base: format!("http://{}", running.address()),
             client: Client::builder().build().unwrap(),
