@@ -13,7 +13,8 @@ use atoll_node_host::memory::{Pool, Reservation};
 use atoll_store::Catalog;
 
 use super::feed::values::{Encode, Group};
-use super::feed::{Chunk, Feed};
+use super::feed::writes::{EncodeWrites, LargeWrites};
+use super::feed::{Chunk, Feed, Line};
 use super::{Cursor, Data, DataError, lens};
 
 /// How long a feed with values waits for writes that its consumer saw elsewhere. Their region may have failed.
@@ -33,7 +34,7 @@ pub struct ChangeFilter {
 
 /// What comes next.
 pub enum More {
-    /// Changes, as they were written.
+    /// Changes, as they were written. A line with large writes continues in the following pieces.
     Changes(Bytes),
     /// Nothing has changed for so long as was said.
     Silence,
@@ -50,7 +51,10 @@ pub struct Changes {
     awaited: Option<u64>,
     filter: Arc<ChangeFilter>,
     unsent: Option<Unsent>,
+    /// The rest of the line that is being sent. `unsent` keeps its entry reserved.
+    unfinished: Option<LargeWrites>,
     encode: Encode,
+    encode_writes: EncodeWrites,
     arrivals: watch::Receiver<u64>,
     /// Cancelled when whoever follows is to go; `None` for a reader who wants what there is.
     follows: Option<(CancellationToken, OwnedSemaphorePermit)>,
@@ -71,6 +75,7 @@ impl Data {
         since: Option<Cursor>,
         follow: Option<CancellationToken>,
         encode: Encode,
+        encode_writes: EncodeWrites,
     ) -> Result<(Changes, String), DataError> {
         if let Some(name) = &filter.collection {
             // A consumer must be able to learn that its collection was dropped.
@@ -110,7 +115,9 @@ impl Data {
             awaited: None,
             filter,
             unsent: None,
+            unfinished: None,
             encode,
+            encode_writes,
             arrivals: self.node().arrivals(),
             follows,
         };
@@ -204,18 +211,28 @@ impl Changes {
     }
 
     async fn send_unsent(&mut self) -> Result<Option<Bytes>, DataError> {
+        if let Some(writes) = self.unfinished.take() {
+            let (piece, rest) = Box::pin(writes.next_piece(&self.data, self.encode_writes)).await?;
+            self.unfinished = rest;
+            return Ok(Some(piece));
+        }
         while let Some(unsent) = &mut self.unsent
             && unsent.next_line < unsent.chunk.lines.len()
         {
-            let group = Group::new(
-                &self.data,
-                &self.filter,
-                &unsent.chunk,
-                unsent.next_line,
-                self.encode,
-            );
+            let group: Arc<Group> = match unsent.chunk.through_large_writes(unsent.next_line) {
+                Some(part) => Group::new(&self.data, &self.filter, &part, 0, self.encode),
+                None => Group::new(
+                    &self.data,
+                    &self.filter,
+                    &unsent.chunk,
+                    unsent.next_line,
+                    self.encode,
+                ),
+            };
             let encoded = Box::pin(group.complete()).await?;
             unsent.next_line += encoded.lines;
+            let last: &Line = &unsent.chunk.lines[unsent.next_line - 1];
+            self.unfinished = LargeWrites::of(&self.data, &unsent.chunk, last)?;
             if let Some(feed) = &mut self.feed {
                 feed.observe(&encoded.applied);
             }

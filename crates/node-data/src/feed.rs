@@ -5,11 +5,13 @@
 
 mod review;
 pub(crate) mod values;
+pub(crate) mod writes;
 
 use std::sync::Arc;
 
 use atoll_api::http::FeedEvent;
 use atoll_core::permission::Verb;
+use atoll_core::types::{self, Steps};
 use atoll_core::{
     CollectionName, Dot, Entry, Key, Operation, ReplicaId, Timestamp, VersionVector, rights, wire,
 };
@@ -23,7 +25,7 @@ use atoll_store::{Arrival, Catalog, StoreError, kinds, listing, log, query};
 
 use super::cursor::{Cursor, Listing};
 use super::watchers::{Passed, Sleep};
-use super::{ChangeFilter, Data};
+use super::{ChangeFilter, Data, FEW_ITEMS};
 
 /// Entries read at once.
 const CHUNK_ENTRIES: usize = 1000;
@@ -62,6 +64,8 @@ pub struct Line {
     pub time: Timestamp,
     /// Set if the reader asked for writes, and the line comes from the log.
     pub operation: Option<Arc<Operation>>,
+    /// Set if the writes are sent in pieces.
+    piece_memory_bytes: Option<usize>,
     cursor: Arc<Cursor>,
     deletes_key: bool,
     /// Garbage collection or compaction, which matters only if the key still exists.
@@ -479,11 +483,17 @@ impl Feed {
                 Arc::clone(&before)
             };
             let is_maintenance = !is_change(entry, operation, &catalog);
+            let has_writes: bool = self.filter.writes && !is_maintenance;
+            let may_be_large: bool = has_writes && chunk.entry_bytes > RECENT_BYTES;
+            let piece_memory_bytes: Option<usize> = may_be_large
+                .then(|| catalog.lens(&operation.collection))
+                .flatten()
+                .and_then(|lens| writes::piece_memory_bytes(lens.spec.data_type, operation));
             chunk.lines.push(Line {
                 key: Some(operation.key.detached()),
                 dot: Some(entry.version_dot()),
-                operation: (self.filter.writes && !is_maintenance)
-                    .then(|| Arc::new(operation.clone())),
+                operation: has_writes.then(|| Arc::new(operation.clone())),
+                piece_memory_bytes,
                 // With snapshots, only the key's current state decides.
                 deletes_key: self.filter.snapshot
                     || kinds::leaves_key_deleted(
@@ -572,7 +582,35 @@ impl Feed {
     }
 }
 
+impl Chunk {
+    /// The lines from `start` to the next one with large writes, which must end its group. `None` if the group cannot reach one.
+    pub(crate) fn through_large_writes(&self, start: usize) -> Option<Chunk> {
+        let rest: &[Line] = &self.lines[start..];
+        let last: usize = rest
+            .iter()
+            .take(FEW_ITEMS)
+            .position(Line::has_large_writes)?;
+        Some(Chunk {
+            lines: rest[..=last].to_vec(),
+            catalog: Arc::clone(&self.catalog),
+            ..*self
+        })
+    }
+}
+
 impl Line {
+    /// What the change wrote. `None` without an operation, or if the collection is not declared.
+    pub fn steps(&self, catalog: &Catalog) -> Option<Steps> {
+        let operation: &Arc<Operation> = self.operation.as_ref()?;
+        let lens = catalog.lens(&self.collection)?;
+        Some(types::describe(lens.spec.data_type, operation, self.dot?))
+    }
+
+    /// Whether the encoder must stop before the first step. The feed then encodes the steps in pieces.
+    pub fn has_large_writes(&self) -> bool {
+        self.piece_memory_bytes.is_some()
+    }
+
     fn new(collection: &CollectionName, time: Timestamp, cursor: Arc<Cursor>) -> Line {
         Line {
             event: FeedEvent::Change,
@@ -581,6 +619,7 @@ impl Line {
             dot: None,
             time,
             operation: None,
+            piece_memory_bytes: None,
             cursor,
             deletes_key: false,
             is_maintenance: false,

@@ -1,12 +1,17 @@
 //! Encodes one line of the change feed as JSON.
 
+use std::iter::Enumerate;
+
+use serde::Serialize;
+
 use atoll_api::http::{FeedLine, FeedWrite};
-use atoll_core::types::{self, WriteEffect, Written};
+use atoll_core::types::{Steps, WriteEffect, Written};
 use atoll_node_data::Change;
 
 use super::page;
 use super::shown::Shown;
 
+/// Leaves a line with large writes unfinished, for [`encode_writes`] to continue.
 pub(super) fn encode(change: &Change<'_>, out: &mut Vec<u8>) {
     let &Change {
         line,
@@ -26,10 +31,6 @@ pub(super) fn encode(change: &Change<'_>, out: &mut Vec<u8>) {
     if let Some(dot) = line.dot {
         shown.dot = dot.to_string();
         shown.region = catalog.regions.shown(dot.replica);
-        if let Some((lens, operation)) = lens.zip(line.operation.as_deref()) {
-            let steps = types::describe(lens.spec.data_type, operation, dot);
-            shown.writes = Some(steps.into_iter().map(step).collect());
-        }
     }
     if let Some(key) = &line.key {
         key.as_str().clone_into(&mut shown.key);
@@ -37,11 +38,44 @@ pub(super) fn encode(change: &Change<'_>, out: &mut Vec<u8>) {
             shown.set_item(page::item(&lens, key, slots, true));
         }
     }
-    let mut json = serde_json::to_vec(&shown).expect("a line has only string keys");
+    append_json(&shown, out);
+    let Some(steps) = line.steps(catalog) else {
+        out.push(b'\n');
+        return;
+    };
+    // `writes` is the last field of a `FeedLine`, so it replaces the closing brace.
+    out.pop();
+    out.extend_from_slice(br#","writes":["#);
+    if !line.has_large_writes() {
+        encode_writes(&mut steps.enumerate(), usize::MAX, out);
+    }
+}
+
+/// Appends steps until `out` has `bytes_max` bytes. After the last step, ends the line and returns `true`.
+pub(super) fn encode_writes(
+    steps: &mut Enumerate<Steps>,
+    bytes_max: usize,
+    out: &mut Vec<u8>,
+) -> bool {
+    for (index, written) in steps {
+        if index > 0 {
+            out.push(b',');
+        }
+        append_json(&step(written), out);
+        if out.len() >= bytes_max {
+            return false;
+        }
+    }
+    out.extend_from_slice(b"]}\n");
+    true
+}
+
+fn append_json(value: &impl Serialize, out: &mut Vec<u8>) {
+    let start: usize = out.len();
+    serde_json::to_writer(&mut *out, value).expect("a line has only string keys");
     // Values are passed on as they were written. JSON has line breaks only between tokens.
-    json.retain(|byte| !matches!(byte, b'\n' | b'\r'));
-    out.append(&mut json);
-    out.push(b'\n');
+    out.extract_if(start.., |byte: &mut u8| matches!(*byte, b'\n' | b'\r'))
+        .for_each(drop);
 }
 
 fn step(Written { field, effect }: Written) -> FeedWrite {

@@ -37,6 +37,8 @@ struct Sending {
     changes: Changes,
     heartbeat: Duration,
     are_events: bool,
+    /// Whether the last piece ended within an event.
+    is_mid_event: bool,
 }
 
 pub(crate) async fn changes(http: V1, request: Request) -> Answer {
@@ -53,10 +55,11 @@ pub(crate) async fn changes(http: V1, request: Request) -> Answer {
     let (since, filter) = (since(&http, &query)?, filter(&query)?);
     session::reach(&http, &head).await?;
     let follow = query.follow.then(|| http.stopping().clone());
+    let (encode, encode_writes) = (change_line::encode, change_line::encode_writes);
     let (changes, cursor) =
         Box::pin(
             http.data()
-                .changes(filter, since, follow, change_line::encode),
+                .changes(filter, since, follow, encode, encode_writes),
         )
         .await?;
     let heartbeat = if query.snapshot {
@@ -68,6 +71,7 @@ pub(crate) async fn changes(http: V1, request: Request) -> Answer {
         changes,
         heartbeat,
         are_events,
+        is_mid_event: false,
     };
     // The first chunk decides whether there is an answer at all.
     let first = match (are_events, query.follow) {
@@ -141,25 +145,35 @@ impl Sending {
     /// The next piece of the answer; `None` at the end.
     async fn next(&mut self) -> Result<Option<Bytes>, Refused> {
         Ok(match self.changes.next(self.heartbeat).await? {
-            More::Changes(lines) if self.are_events => Some(events(&lines)),
+            More::Changes(lines) if self.are_events => Some(self.events(lines)),
             More::Changes(lines) => Some(lines),
             More::Silence => Some(Bytes::from_static(b"\n")),
             More::End => None,
         })
     }
-}
 
-/// Each line as an event, whose id is its cursor.
-fn events(lines: &[u8]) -> Bytes {
-    let mut events = Vec::new();
-    for line in lines.split_inclusive(|byte| *byte == b'\n') {
-        // A line begins `{"cursor":"…"`, and a cursor has nothing that JSON escapes.
-        let cursor = line.split(|byte| *byte == b'"').nth(3).unwrap_or_default();
-        for part in [b"id: ".as_slice(), cursor, b"\ndata: ", line, b"\n"] {
-            events.extend_from_slice(part);
+    /// Each line as an event, whose id is its cursor. The first and the last line can be incomplete.
+    fn events(&mut self, lines: Bytes) -> Bytes {
+        if self.is_mid_event && !lines.contains(&b'\n') {
+            return lines;
         }
+        let mut events: Vec<u8> = Vec::new();
+        for line in lines.split_inclusive(|byte| *byte == b'\n') {
+            if !self.is_mid_event {
+                // A line begins `{"cursor":"…"`, and a cursor has nothing that JSON escapes.
+                let cursor = line.split(|byte| *byte == b'"').nth(3).unwrap_or_default();
+                for part in [b"id: ".as_slice(), cursor, b"\ndata: "] {
+                    events.extend_from_slice(part);
+                }
+            }
+            events.extend_from_slice(line);
+            self.is_mid_event = !line.ends_with(b"\n");
+            if !self.is_mid_event {
+                events.push(b'\n');
+            }
+        }
+        events.into()
     }
-    events.into()
 }
 
 fn body(first: Bytes, sending: Sending) -> Body {

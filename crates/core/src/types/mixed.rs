@@ -26,9 +26,9 @@ mod typed;
 mod whole;
 mod written;
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
-use super::Written;
+use super::Steps;
 use super::rules::Rules;
 use crate::extent::Removals;
 use crate::intent::{Action, Intent, Rejection};
@@ -99,12 +99,14 @@ impl Rules for Mixed {
         Ok(vec![SlotWrite::Mark { path: Path::root() }])
     }
 
-    fn describe(operation: &Operation, dot: Dot) -> Vec<Written> {
-        operation
-            .writes
-            .stream()
-            .filter_map(|write| written::describe(&write, dot))
-            .collect()
+    fn describe(operation: &Arc<Operation>, dot: Dot) -> Steps {
+        super::written::of_writes(operation, move |write: &SlotWrite| {
+            written::describe(write, dot)
+        })
+    }
+
+    fn described_bytes(path: &Path, value: &[u8]) -> usize {
+        written::described_bytes(path, value)
     }
 
     fn is_present(_: &Lens<'_>, slots: &[(Path, Slot)]) -> bool {

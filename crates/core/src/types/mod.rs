@@ -28,8 +28,9 @@ pub(crate) use self::document::{Parent, members, purge as purge_document, writte
 pub use self::map::{FieldKind, field_kinds};
 pub(crate) use self::revisions::only_by_couch;
 use self::rules::Rules;
-pub use self::written::{WriteEffect, Written};
+pub use self::written::{Steps, WriteEffect, Written};
 use crate::collection::DataType;
+use crate::content::Content;
 use crate::entry::{Operation, SlotWrite};
 use crate::ids::Dot;
 use crate::intent::{Action, Intent, Parsed};
@@ -212,7 +213,23 @@ pub fn siblings(lens: &Lens<'_>, slots: &[(Path, Slot)]) -> Vec<Sibling> {
 
 /// What an operation wrote, step by step. `dot` is that of its versions.
 #[must_use]
-pub fn describe(data_type: DataType, operation: &Operation, dot: Dot) -> Vec<Written> {
-    let steps = with_rules!(data_type, T => T::describe(operation, dot));
+pub fn describe(data_type: DataType, operation: &Arc<Operation>, dot: Dot) -> Steps {
+    let steps = || -> Steps { with_rules!(data_type, T => T::describe(operation, dot)) };
     written::with_discounts(operation, steps)
+}
+
+/// About the most bytes of JSON that the step for a write takes.
+#[must_use]
+pub fn described_bytes(data_type: DataType, write: &SlotWrite) -> usize {
+    let mut bytes: usize =
+        written::STEP_BYTES + written::ESCAPE_BYTES * write.path().as_bytes().len();
+    if let SlotWrite::Assign {
+        path,
+        content: Content::Value(value),
+        ..
+    } = write
+    {
+        bytes += with_rules!(data_type, T => T::described_bytes(path, &value.data));
+    }
+    bytes
 }

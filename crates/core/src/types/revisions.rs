@@ -1,8 +1,10 @@
 //! Revisions as HTTP v1 sees them: a Register that holds the winner, and cannot be written. [`crate::revisions`] has the rest.
 
+use std::sync::Arc;
+
 use super::register::Register;
 use super::rules::Rules;
-use super::written::{self, WriteEffect, Written};
+use super::written::{self, Steps, WriteEffect};
 use crate::intent::Action;
 use crate::path::Path;
 use crate::rejection::Rejection;
@@ -33,21 +35,21 @@ impl Rules for Revisions {
         Err(only_by_couch().into())
     }
 
-    fn describe(operation: &Operation, dot: Dot) -> Vec<Written> {
+    fn describe(operation: &Arc<Operation>, dot: Dot) -> Steps {
         if !keys::is_document(&operation.key) {
-            return vec![written::of_whole(WriteEffect::Remove)];
+            return Box::new(std::iter::once(written::of_whole(WriteEffect::Remove)));
         }
         let head: Head = piece::head_of(operation).unwrap_or_default();
-        let id = head
+        let id: String = head
             .long_id
-            .as_deref()
-            .unwrap_or(keys::short_id(&operation.key));
+            .unwrap_or_else(|| keys::short_id(&operation.key).to_owned());
         let added = head
             .stored
-            .iter()
+            .into_iter()
             .rev()
-            .filter(|stored| stored.written.dot() == dot);
-        let effects = added.filter_map(|stored| {
+            .filter(move |stored| stored.written.dot() == dot);
+        let operation: Arc<Operation> = Arc::clone(operation);
+        let effects = added.filter_map(move |stored| {
             let write = operation.writes.at(&stored.path()).pop()?;
             let SlotWrite::Assign { content, .. } = &*write else {
                 return None;
@@ -55,11 +57,11 @@ impl Rules for Revisions {
             if stored.is_deleted {
                 return Some(WriteEffect::Remove);
             }
-            let mut json = piece::decode::<Body>(content)?.open_json(id, &stored.rev);
+            let mut json = piece::decode::<Body>(content)?.open_json(&id, &stored.rev);
             json.push(b'}');
             Some(WriteEffect::Set(Value::json(json)))
         });
-        effects.map(written::of_whole).collect()
+        Box::new(effects.map(written::of_whole))
     }
 
     fn is_present(lens: &Lens<'_>, slots: &[(Path, Slot)]) -> bool {

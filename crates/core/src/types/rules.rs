@@ -2,9 +2,10 @@
 
 use std::any::Any;
 use std::borrow::Cow;
+use std::sync::Arc;
 
 use super::fields;
-use super::written::{self, Written};
+use super::written::{self, Steps};
 use crate::content::Value;
 use crate::entry::{Operation, SlotWrite};
 use crate::ids::Dot;
@@ -113,8 +114,13 @@ pub(super) trait Rules {
     }
 
     /// What an operation wrote, for the change feed.
-    fn describe(operation: &Operation, dot: Dot) -> Vec<Written> {
+    fn describe(operation: &Arc<Operation>, dot: Dot) -> Steps {
         written::of_slots(operation, dot, Self::field)
+    }
+
+    /// The most bytes of JSON that a slot's value takes in its step. Most values are shown unchanged or in Base64.
+    fn described_bytes(_: &Path, value: &[u8]) -> usize {
+        value.len().div_ceil(3) * 4
     }
 
     /// The field that a slot belongs to, as a JSON Pointer.

@@ -3,6 +3,7 @@
 //! has no ledger rows. An empty set is absent.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use serde_json::Value as Json;
 
@@ -10,7 +11,7 @@ use super::bulk::BulkDrop;
 use super::element;
 use super::parse::{Fields, elements, operations, unknown};
 use super::rules::Rules;
-use super::written::{self, Written};
+use super::written::{self, Steps};
 use crate::collection::DataType;
 use crate::content::Value;
 use crate::entry::SlotWrite;
@@ -46,7 +47,7 @@ impl Rules for Set {
         clear(keyed, &Path::root(), keyed.extent)
     }
 
-    fn describe(operation: &Operation, dot: Dot) -> Vec<Written> {
+    fn describe(operation: &Arc<Operation>, dot: Dot) -> Steps {
         written::of_slots(operation, dot, |_| String::new())
     }
 

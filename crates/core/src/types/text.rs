@@ -1,7 +1,9 @@
 //! Texts as keys: listed with their size, and deleted. Only a node can merge their updates; [`crate::text`] has the rest.
 
+use std::sync::Arc;
+
 use super::rules::Rules;
-use super::written::{self, WriteEffect, Written};
+use super::written::{self, Steps, WriteEffect};
 use crate::content::Value;
 use crate::intent::Action;
 use crate::path::Path;
@@ -37,16 +39,16 @@ impl Rules for Text {
         Change::delete(keyed)
     }
 
-    fn describe(operation: &Operation, _: Dot) -> Vec<Written> {
+    fn describe(operation: &Arc<Operation>, _: Dot) -> Steps {
         let effect = match text::Notice::of(operation) {
             Some(text::Notice::Update(data)) if !data.is_empty() => WriteEffect::Update(Value {
                 media: Some("application/octet-stream".into()),
                 data,
             }),
             Some(text::Notice::Delete) => WriteEffect::Remove,
-            Some(text::Notice::Update(_)) | None => return Vec::new(),
+            Some(text::Notice::Update(_)) | None => return Box::new(std::iter::empty()),
         };
-        vec![written::of_whole(effect)]
+        Box::new(std::iter::once(written::of_whole(effect)))
     }
 
     fn is_present(_: &Lens<'_>, slots: &[(Path, Slot)]) -> bool {

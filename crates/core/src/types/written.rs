@@ -2,8 +2,18 @@
 //!
 //! The description depends only on the log entry, so it is the same in every region and at any later time.
 
+use std::sync::Arc;
+
 use crate::path::Path;
 use crate::{Content, Dot, Operation, SlotWrite, Value};
+
+/// The most JSON that one byte of a string becomes, as in `\u0000`.
+pub(super) const ESCAPE_BYTES: usize = 6;
+/// The JSON of a step, without its path and value.
+pub(super) const STEP_BYTES: usize = 128;
+
+/// The steps of an operation, made one at a time. Together they can take many times the memory of their entry.
+pub type Steps = Box<dyn Iterator<Item = Written> + Send + Sync>;
 
 /// One step of an operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,33 +44,41 @@ pub enum WriteEffect {
 }
 
 /// Describes each slot write on its own.
-pub(super) fn of_slots(
-    operation: &Operation,
-    dot: Dot,
-    field: fn(&Path) -> String,
-) -> Vec<Written> {
-    let steps = operation.writes.stream().filter_map(|write| {
+pub(super) fn of_slots(operation: &Arc<Operation>, dot: Dot, field: fn(&Path) -> String) -> Steps {
+    of_writes(operation, move |write: &SlotWrite| {
         Some(Written {
-            effect: effect(&write, dot)?,
+            effect: effect(write, dot)?,
             field: field(write.path()),
         })
+    })
+}
+
+/// The steps that `describe` makes of the writes, which stay encoded.
+pub(super) fn of_writes(
+    operation: &Arc<Operation>,
+    describe: impl Fn(&SlotWrite) -> Option<Written> + Send + Sync + 'static,
+) -> Steps {
+    let (operation, mut offset): (Arc<Operation>, usize) = (Arc::clone(operation), 0);
+    let described = std::iter::from_fn(move || -> Option<Option<Written>> {
+        let (write, next) = operation.writes.read_at(offset)?;
+        offset = next;
+        Some(describe(&write))
     });
-    steps.collect()
+    Box::new(described.flatten())
 }
 
 /// Appends a retraction for each increment that does not count.
-pub(super) fn with_discounts(operation: &Operation, mut steps: Vec<Written>) -> Vec<Written> {
-    if operation.merging.is_discounted {
-        let increments = steps
-            .iter()
-            .filter(|step| matches!(step.effect, WriteEffect::Increment(_)));
-        let mut retractions = Vec::from_iter(increments.map(|step| Written {
-            field: step.field.clone(),
-            effect: WriteEffect::Retract,
-        }));
-        steps.append(&mut retractions);
+pub(super) fn with_discounts(operation: &Operation, steps: impl Fn() -> Steps) -> Steps {
+    if !operation.merging.is_discounted {
+        return steps();
     }
-    steps
+    let retractions = steps()
+        .filter(|step: &Written| matches!(step.effect, WriteEffect::Increment(_)))
+        .map(|step: Written| Written {
+            field: step.field,
+            effect: WriteEffect::Retract,
+        });
+    Box::new(steps().chain(retractions))
 }
 
 pub(super) fn of_whole(effect: WriteEffect) -> Written {

@@ -6,7 +6,7 @@ use super::decimal::Decimal;
 use super::element::{self, Element};
 use super::stream::{self, StreamId};
 use super::{Kind, names};
-use crate::types::written::{self, WriteEffect, Written};
+use crate::types::written::{self, ESCAPE_BYTES, WriteEffect, Written};
 use crate::{Dot, Path, SlotWrite, Value};
 
 pub(super) fn describe(write: &SlotWrite, dot: Dot) -> Option<Written> {
@@ -69,6 +69,23 @@ pub(super) fn describe(write: &SlotWrite, dot: Dot) -> Option<Written> {
     Some(Written { field, effect })
 }
 
+/// Values become JSON strings. One that includes a long name counts in full, because a JSON Pointer is built from several copies.
+pub(super) fn described_bytes(path: &Path, value: &[u8]) -> usize {
+    if Kind::of(path).is_some() && element::is_long(&element::id_in(path)) {
+        return ESCAPE_BYTES * value.len();
+    }
+    let escaped = |byte: &u8| -> usize {
+        match *byte {
+            0..0x20 => ESCAPE_BYTES,
+            b'"' | b'\\' => 2,
+            // See `names::text`.
+            0x80..=0xFF => 3,
+            _ => 1,
+        }
+    };
+    value.iter().map(escaped).sum()
+}
+
 fn string(bytes: &[u8]) -> Value {
     Value::json(serde_json::Value::from(names::text(bytes)).to_string())
 }
@@ -78,6 +95,17 @@ mod tests {
     use super::*;
     use crate::ReplicaId;
     use crate::counter::Fraction;
+
+    #[test]
+    fn the_estimate_of_a_value_covers_its_escapes() {
+        let path: Path = Kind::Hash.path(b"field");
+        for byte in 0..=u8::MAX {
+            let value: [u8; 10] = [byte; 10];
+            let quoted_bytes: usize = described_bytes(&path, &value) + 2;
+            assert!(string(&value).data.len() <= quoted_bytes, "{byte}");
+        }
+        assert_eq!(described_bytes(&path, b"plain"), 5);
+    }
 
     #[test]
     fn members_and_fractional_increments_are_described_by_name() {

@@ -1,6 +1,7 @@
 //! The changes feed: whole entries, in order, from any cursor, and as they come.
 
-use atoll_api::http::ChangeLine;
+use atoll_api::http::{ChangeLine, FeedLine};
+use atoll_node_host::memory::{Pool, Reservation};
 use futures_util::StreamExt;
 use reqwest::{Method, Response, StatusCode};
 use serde_json::json;
@@ -358,4 +359,55 @@ async fn events_go_on_after_the_last_id_also_when_no_change_had_come() {
         ("missed", &*format!("id: {}", change.cursor))
     );
     assert!(data.ends_with("}\n\n"), "{data}");
+}
+
+/// Writes an entry of 0.6 MB whose writes take 3.6 MB of JSON, between two small entries.
+async fn write_long_paths(store: &Store) {
+    let fields: serde_json::Value = (0..600).map(|n| (n.to_string(), "v".repeat(20))).collect();
+    let large = serde_json::Value::from_iter([("\u{1}".repeat(1000), fields)]);
+    for (key, value) in [("a", json!({"x": 1})), ("b", large), ("c", json!({"x": 1}))] {
+        let path: String = format!("/v1/collections/users/keys/{key}");
+        store.done(Method::PUT, &path, &value).await;
+    }
+}
+
+/// The number of writes in a line, which must have the bytes of a `FeedLine`.
+fn count_writes(text: &str) -> usize {
+    let line: FeedLine = serde_json::from_str(text).unwrap();
+    assert!(serde_json::to_string(&line).unwrap() == text);
+    line.writes.unwrap().len()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn large_writes_need_memory_only_for_their_entry_and_one_piece() {
+    let store = Store::start().await;
+    write_long_paths(&store).await;
+    let budget = store.running.node().host().memory.clone();
+    let reserve = |bytes: usize| budget.admit_now(Pool::Clients, bytes).ok();
+    let spared: Option<Reservation> = reserve(1 << 20);
+    let _occupied: Vec<Reservation> =
+        std::iter::from_fn(|| reserve(2 << 20).or_else(|| reserve(1 << 10))).collect();
+    drop(spared);
+
+    let response: Response = store.get("/v1/changes?writes=true").await;
+    let text: String = response.text().await.unwrap();
+    let counts: Vec<usize> = text.lines().map(count_writes).collect();
+    assert_eq!(counts, [2, 602, 2]);
+    store.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_line_that_is_sent_in_pieces_is_one_event() {
+    let store = Store::start().await;
+    write_long_paths(&store).await;
+    let request = store.ask(Method::GET, "/v1/changes?writes=true&values=true&limit=3");
+    let request = request.header("accept", "text/event-stream");
+    let text: String = request.send().await.unwrap().text().await.unwrap();
+    let counts: Vec<usize> = text
+        .split_terminator("\n\n")
+        .skip(1)
+        .map(|event: &str| count_writes(event.split_once("\ndata: ").unwrap().1))
+        .collect();
+    assert_eq!(counts, [2, 602, 2]);
+    store.running.stop().await;
 }

@@ -1,5 +1,7 @@
 //! A rejoining region recovers its copy of a request.
 
+use std::sync::Arc;
+
 use atoll_core::intent::Action;
 use atoll_core::retries::Retraction;
 use atoll_core::types::{self, WriteEffect};
@@ -31,9 +33,10 @@ fn a_recovered_copy_of_many_increments_counts_once_and_keeps_its_size() {
         .unwrap();
     assert!(largest.len() < original_bytes + 1000);
     let carrier = wire::decode_entry(largest).unwrap();
-    let mut steps = types::describe(DataType::Map, &carrier.operations[0], carrier.version_dot());
-    steps.retain(|step| step.effect == WriteEffect::Retract);
-    assert_eq!(steps.len(), 300);
+    let operation = Arc::new(carrier.operations[0].clone());
+    let steps = types::describe(DataType::Map, &operation, carrier.version_dot());
+    let retractions = steps.filter(|step| step.effect == WriteEffect::Retract);
+    assert_eq!(retractions.count(), 300);
 }
 
 #[test]
