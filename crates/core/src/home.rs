@@ -5,7 +5,7 @@
 //! 1. Nobody writes a key while it knows of another member's claim to it.
 //! 2. A home writes a key only if it has claimed it without a break since a declaration that is stable.
 
-use std::borrow::Cow;
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
@@ -25,7 +25,7 @@ use crate::version_vector::VersionVector;
 use crate::view::Lens;
 
 /// How a collection's keys are dealt out.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Homes {
     /// What chooses among the regions.
     pub by: HomeBy,
@@ -34,7 +34,7 @@ pub struct Homes {
 }
 
 /// What chooses a home. If it is the name of one of the regions, that is the home; otherwise its hash decides.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum HomeBy {
     /// The key.
     Key,
@@ -85,6 +85,10 @@ pub enum Subject<'a> {
     Key(&'a Key),
 }
 
+/// The homes that stored fields have chosen, so that a batch parses each field once. Valid only while the state is unchanged.
+#[derive(Debug, Default)]
+pub struct StoredHomes<'a>(BTreeMap<(SlotName, &'a Homes), Option<&'a RegionName>>);
+
 impl Homes {
     /// Rendezvous hashing: when a region comes or goes, only its own keys move. Regions must agree on it for ever.
     #[must_use]
@@ -111,56 +115,52 @@ impl Homes {
         lens: &Lens<'_>,
         subject: Subject<'_>,
     ) -> Result<Option<&RegionName>, S::Error> {
-        // A region's name may hold the separator: `eu-west-1042` lives in eu-west.
-        let (Subject::Write(Intent { key, .. }) | Subject::Key(key)) = subject;
-        if let HomeBy::Prefix(separator) = &self.by {
-            let begins = |region: &&RegionName| {
-                key.as_str()
-                    .strip_prefix(region.as_str())
-                    .is_some_and(|rest| rest.starts_with(separator))
-            };
-            if let Some(named) = self.regions.iter().filter(begins).max() {
-                return Ok(Some(named));
-            }
-        }
-        Ok(self.of_text(&self.by.text(state, lens, subject)?))
+        self.look_up(state, lens, subject, &mut StoredHomes::default())
     }
-}
 
-impl HomeBy {
-    fn text<'a, S: ReadState>(
-        &self,
+    fn look_up<'a, S: ReadState>(
+        &'a self,
         state: &S,
         lens: &Lens<'_>,
-        subject: Subject<'a>,
-    ) -> Result<Cow<'a, str>, S::Error> {
-        let (key, intent) = match subject {
+        subject: Subject<'_>,
+        known: &mut StoredHomes<'a>,
+    ) -> Result<Option<&'a RegionName>, S::Error> {
+        let (key, intent): (&Key, Option<&Intent>) = match subject {
             Subject::Write(intent) => (&intent.key, Some(intent)),
             Subject::Key(key) => (key, None),
         };
-        let path = match self {
-            HomeBy::Key => return Ok(key.as_str().into()),
-            HomeBy::Prefix(separator) => {
-                return Ok(key
-                    .as_str()
-                    .split(separator)
-                    .next()
-                    .unwrap_or_default()
-                    .into());
-            }
+        let path: &Path = match &self.by {
+            HomeBy::Key => return Ok(self.of_text(key.as_str())),
+            HomeBy::Prefix(separator) => return Ok(self.of_prefix(key.as_str(), separator)),
             HomeBy::Field(path) => path,
         };
         if let Some(text) = intent.and_then(|intent| text_of(&types::written_field(intent, path)?))
         {
-            return Ok(text.into());
+            return Ok(self.of_text(&text));
         }
         let at = SlotName {
             collection: lens.spec.name.clone(),
             key: key.clone(),
             path: path.clone(),
         };
-        let stored = field::stored(state, lens, &at)?.and_then(|(value, _)| text_of(&value));
-        Ok(stored.map_or(key.as_str().into(), Cow::Owned))
+        Ok(match known.0.entry((at, self)) {
+            Entry::Occupied(home) => *home.get(),
+            Entry::Vacant(unknown) => {
+                let stored: Option<String> = field::stored(state, lens, &unknown.key().0)?
+                    .and_then(|(value, _)| text_of(&value));
+                *unknown.insert(self.of_text(stored.as_deref().unwrap_or(key.as_str())))
+            }
+        })
+    }
+
+    fn of_prefix(&self, key: &str, separator: &str) -> Option<&RegionName> {
+        // A region's name may hold the separator: `eu-west-1042` lives in eu-west.
+        let begins = |region: &&RegionName| {
+            key.strip_prefix(region.as_str())
+                .is_some_and(|rest| rest.starts_with(separator))
+        };
+        let named: Option<&RegionName> = self.regions.iter().filter(begins).max();
+        named.or_else(|| self.of_text(key.split(separator).next().unwrap_or_default()))
     }
 }
 
@@ -290,13 +290,14 @@ impl Claims {
     ///
     /// # Errors
     /// When the state cannot be read.
-    pub fn place<S: ReadState>(
-        &self,
+    pub fn place<'a, S: ReadState>(
+        &'a self,
         state: &S,
         lens: &Lens<'_>,
         me: ReplicaId,
         stable: &VersionVector,
         subject: Subject<'_>,
+        known: &mut StoredHomes<'a>,
     ) -> Result<Place, S::Error> {
         let (collection, my_name) = (&lens.spec.name, lens.regions.name(me));
         let mine = self.homes(me, collection).filter(|mine| {
@@ -306,17 +307,20 @@ impl Claims {
                 .as_ref()
                 .is_some_and(|wanted| wanted.by == mine.by)
         });
-        match mine.map(|mine| mine.of(state, lens, subject)).transpose()? {
+        match mine
+            .map(|mine| mine.look_up(state, lens, subject, known))
+            .transpose()?
+        {
             None if lens.spec.rules.homes.is_some() => return Ok(Place::Unsettled(Vec::new())),
             Some(None) => return Ok(Place::Nowhere),
             Some(Some(home)) if Some(home) != my_name => return Ok(Place::At(home.clone())),
             _ => {}
         }
         // Nearly always all go by the same homes.
-        let home_by = |homes: Option<&Homes>| match homes {
+        let mut home_by = |homes: Option<&'a Homes>| match homes {
             Some(_) if homes == mine => Ok(my_name.cloned()),
             Some(homes) => homes
-                .of(state, lens, subject)
+                .look_up(state, lens, subject, known)
                 .map(Option::<&RegionName>::cloned),
             None => Ok(None),
         };

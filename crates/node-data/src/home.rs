@@ -13,6 +13,7 @@ use tokio::time::Instant;
 
 use atoll_core::intent::{Intent, Refusal, Rejection};
 use atoll_core::{CollectionName, Key, RegionName};
+use atoll_store::engine::{Budgeted, Read};
 use atoll_store::placement::Placement;
 use atoll_store::{Request, query};
 
@@ -238,7 +239,11 @@ impl Data {
             me: node.replica(),
             stable: &stable,
         };
-        match placement.of(&*node.raft().engine, request)? {
+        // The stored fields that select the homes of a batch can add up to gigabytes.
+        let place = |read: &dyn Read| placement.of(read, request);
+        let placed = Budgeted::attempt(&*node.raft().engine, self.work().deadline(), place)
+            .unwrap_or_else(|| self.work().run_here(|| place(&*node.raft().engine)));
+        match placed? {
             Ok(home) => Ok(home),
             // A region that joins or leaves says that instead.
             Err(rejection) => Err(node

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use atoll_core::drops::Dropping;
 use atoll_core::generated::Ids;
-use atoll_core::home::{Declaration, HomeBy, Place, Subject};
+use atoll_core::home::{Declaration, HomeBy, Place, StoredHomes, Subject};
 use atoll_core::intent::{Action, Intent, Refusal, Rejection};
 use atoll_core::view::Lens;
 use atoll_core::{CollectionName, Key, Level, MemberState, RegionName, ReplicaId, VersionVector};
@@ -183,6 +183,7 @@ impl Placement<'_> {
             return Ok(Ok(None));
         }
         let mut found: Option<(RegionName, &Key)> = None;
+        let mut known: StoredHomes<'_> = StoredHomes::default();
         for (operation, intent) in request.intents.iter().enumerate() {
             let refuse = |refusal: Refusal, detail| Ok(Err(refusal.of(Some(operation), detail)));
             let (collection, key) = (&intent.collection, intent.key.as_str());
@@ -195,7 +196,7 @@ impl Placement<'_> {
             {
                 continue;
             }
-            let home = match self.place(state, request, intent)? {
+            let home = match self.place(state, request, intent, &mut known)? {
                 Place::Anywhere => None,
                 Place::Here => self.catalog.regions.name(self.me).cloned(),
                 Place::At(home) => Some(home),
@@ -237,11 +238,12 @@ impl Placement<'_> {
         Ok(Ok(found.map(|(home, _)| home)))
     }
 
-    fn place(
-        &self,
+    fn place<'a>(
+        &'a self,
         state: &Transaction<'_>,
         request: &Request,
         intent: &Intent,
+        known: &mut StoredHomes<'a>,
     ) -> Result<Place, StoreError> {
         let claims = &self.catalog.claims;
         let is_bound = |lens: &Lens<'_>| {
@@ -270,9 +272,17 @@ impl Placement<'_> {
                 self.me,
                 self.stable,
                 Subject::Key(&sequence.name()),
+                known,
             );
         }
-        claims.place(state, &lens, self.me, self.stable, Subject::Write(intent))
+        claims.place(
+            state,
+            &lens,
+            self.me,
+            self.stable,
+            Subject::Write(intent),
+            known,
+        )
     }
 }
 

@@ -1,17 +1,21 @@
 //! What level 4 stores, and what becomes of it when a region copies the state. The simulator has the invariants.
 
+use std::sync::atomic::Ordering;
+
 use atoll_core::collection::Rules;
 use atoll_core::field::Field;
 use atoll_core::generated::Ids;
 use atoll_core::home::{HomeBy, Homes};
-use atoll_core::intent::Action;
+use atoll_core::intent::{Action, Intent};
 use atoll_core::{Level, Path, Policy, UpdateDelete};
+use atoll_store::placement::Placement;
 use atoll_store::{Command, Outcome, Request, Upkeep, violations};
 
-use super::commands::{all_types, at, configure, intent, ops, put, request};
+use super::commands::{all_types, at, configure, intent, ops, patch, put, request};
 use super::engines::Kind;
 use super::recovery::{bytes, come_back};
 use super::regions::Regions;
+use super::rereads::replayed;
 
 fn with_rules() -> Regions {
     let (mut regions, mut collections) = (
@@ -165,4 +169,43 @@ fn apply_rejects_a_selector_condition_below_its_level() {
             matches!(&group.outcomes[..], [Outcome::Written(results)] if results[0].is_ok() == is_accepted)
         );
     }
+}
+
+#[test]
+fn a_batch_reads_the_home_field_of_a_key_once() {
+    let mut regions = Regions::at_level_three(1);
+    let (now, level) = (at(1), Level::FOURTH);
+    regions.apply(0, Command::Level { now, level });
+    // These fields exceed the transaction's cache, so each lookup of the last one reaches the engine.
+    let keys: Vec<String> = (0..20).map(|n: u8| n.to_string()).collect();
+    let document: String = format!(r#"{{"home": "{}"}}"#, "x".repeat(1_000_000));
+    for key in &keys {
+        regions
+            .write(0, 2, &[intent("d", key, put(&document))])
+            .unwrap();
+    }
+    let mut collections = all_types(&Policy::LastWriterWins, UpdateDelete::UpdateWins);
+    collections[1].rules.homes = Some(Homes {
+        by: HomeBy::Field(Path::from_pointer("/home").unwrap()),
+        regions: Vec::new(),
+    });
+    regions.apply(0, configure(collections));
+    let (now, is_read_only) = (at(3), false);
+    regions.apply(0, Command::Upkeep(Upkeep::Declare { now, is_read_only }));
+
+    let (engine, region) = replayed(&regions);
+    let placement = Placement {
+        catalog: region.catalog(),
+        me: region.replica(),
+        stable: regions.applied(0),
+    };
+    let [once, repeated] = [1, 3].map(|rounds: usize| -> usize {
+        let patched = keys.iter().cycle().take(rounds * keys.len());
+        let intents: Vec<Intent> = patched.map(|key| intent("d", key, patch("{}"))).collect();
+        engine.reads.store(0, Ordering::Relaxed);
+        let home = placement.of(&*engine, &request(&intents)).unwrap().unwrap();
+        assert_eq!(home.as_ref(), Some(&region.identity().region));
+        engine.reads.load(Ordering::Relaxed)
+    });
+    assert_eq!(repeated, once);
 }
