@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::atomic::Ordering;
 
 use atoll_core::state::SlotName;
-use atoll_core::{Operation, Path, SlotWrite, returning, wire};
+use atoll_core::{Operation, SlotWrite, returning, wire};
 use atoll_store::Arrival;
 use atoll_store::detach::Detach as _;
 use atoll_store::records::expiry;
@@ -26,17 +26,20 @@ pub struct RootWrite {
 impl RootWrite {
     /// `None` if the operation only changes elements, adds a ledger row, or removes an earlier lifetime.
     pub fn of(operation: &Operation, written_ms: u64) -> Option<RootWrite> {
-        let writes = operation.writes.at(&Path::root());
         let is_note = operation.is_retraction() && operation.merging.discarded.is_some();
-        if writes.is_empty() || is_note || operation.ends_one_lifetime() {
+        if is_note || operation.ends_one_lifetime() {
             return None;
         }
+        let removes: bool = operation
+            .writes
+            .stream()
+            .filter(|write| write.path().is_root())
+            .map(|write| matches!(*write, SlotWrite::Drop { .. } | SlotWrite::Sweep { .. }))
+            .reduce(|earlier: bool, removes: bool| earlier || removes)?;
         Some(RootWrite {
             root: SlotName::root(&operation.collection, &operation.key.detached()),
             written_ms,
-            removes: writes
-                .iter()
-                .any(|write| matches!(**write, SlotWrite::Drop { .. } | SlotWrite::Sweep { .. })),
+            removes,
             expires_ms: operation.expires.filter(|_| !operation.is_expiry()),
         })
     }
