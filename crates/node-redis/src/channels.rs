@@ -17,7 +17,7 @@ use tokio::time::Instant;
 use atoll_core::VersionVector;
 use atoll_core::types::mixed::glob;
 use atoll_node_data::Data;
-use atoll_node_host::memory::{Backlog::Unread, Pool};
+use atoll_node_host::memory::{Backlog::Unread, MemoryBudget, Pool};
 
 use self::backlog::Backlog;
 use self::census::Census;
@@ -78,6 +78,7 @@ pub(crate) struct Delivery {
 }
 
 pub(crate) struct Listener {
+    pub(crate) client_id: usize,
     pub(crate) audience: Audience,
     pub(crate) inbox: Arc<Inbox>,
 }
@@ -85,8 +86,8 @@ pub(crate) struct Listener {
 /// Locks are taken in the order of the fields.
 pub(crate) struct Channels {
     holding: Mutex<Holding>,
-    /// By their clients' ids.
-    listeners: Mutex<BTreeMap<Topic, BTreeMap<usize, Listener>>>,
+    /// Sorted by client. Most topics have one listener, for which a tree would allocate a whole node.
+    listeners: Mutex<BTreeMap<Topic, Vec<Listener>>>,
     /// By their clients' ids. A client can still hold unread messages after its last subscription has ended.
     pub(crate) inboxes: Mutex<BTreeMap<usize, Arc<Inbox>>>,
     census: Mutex<Census>,
@@ -117,12 +118,12 @@ impl Message {
 }
 
 impl Channels {
-    pub(crate) fn new() -> Channels {
+    pub(crate) fn new(memory: &MemoryBudget) -> Channels {
         Channels {
             holding: Mutex::default(),
             listeners: Mutex::default(),
             inboxes: Mutex::default(),
-            census: Mutex::default(),
+            census: Mutex::new(Census::new(memory)),
             has_held: Notify::new(),
             large_turn: Semaphore::new(1),
             shared: Backlog::default(),
@@ -137,22 +138,32 @@ impl Channels {
         !locked(&self.listeners).is_empty()
     }
 
-    pub(crate) fn add(&self, topic: &Topic, id: usize, listener: Listener) {
+    pub(crate) fn add(&self, topic: &Topic, listener: Listener) {
         let (mut all, mut census) = (locked(&self.listeners), self.census());
         census.change(topic, listener.audience, 1);
-        if let Some(replaced) = all.entry(topic.clone()).or_default().insert(id, listener) {
-            census.change(topic, replaced.audience, -1);
+        let listeners: &mut Vec<Listener> = all
+            .entry(topic.clone())
+            .or_insert_with(|| Vec::with_capacity(1));
+        match listeners.binary_search_by_key(&listener.client_id, |one| one.client_id) {
+            Ok(at) => {
+                let replaced: Listener = std::mem::replace(&mut listeners[at], listener);
+                census.change(topic, replaced.audience, -1);
+            }
+            Err(at) => listeners.insert(at, listener),
         }
     }
 
-    pub(crate) fn remove(&self, topic: &Topic, id: usize) {
+    pub(crate) fn remove(&self, topic: &Topic, client_id: usize) {
         let mut all = locked(&self.listeners);
         if let Some(listeners) = all.get_mut(topic)
-            && let Some(removed) = listeners.remove(&id)
+            && let Ok(at) = listeners.binary_search_by_key(&client_id, |one| one.client_id)
         {
+            let removed: Listener = listeners.remove(at);
             self.census().change(topic, removed.audience, -1);
             if listeners.is_empty() {
                 all.remove(topic);
+            } else if listeners.capacity() >= 4 * listeners.len() {
+                listeners.shrink_to(2 * listeners.len());
             }
         }
     }
@@ -236,7 +247,10 @@ impl Channels {
             has_room = self.shared.bytes() <= limit.saturating_mul(2);
         }
         for (topic, listeners) in matching(&all, &message.channel) {
-            for Listener { audience, inbox } in listeners.values() {
+            for Listener {
+                audience, inbox, ..
+            } in listeners
+            {
                 if audience.meets(message.audience) && !(skips_global && audience.is_global) {
                     let pattern = topic.is_pattern.then(|| topic.name.clone());
                     dropped += if has_room {

@@ -139,10 +139,22 @@ impl Connection {
 
     /// Reserves what the connection holds, and `more_bytes`.
     pub(crate) fn reserve(&mut self, more_bytes: usize) -> Result<(), MemoryError> {
-        let subscribed = self.subscriptions.as_ref().map_or(0, |all| all.bytes);
+        self.hold(0, more_bytes)
+    }
+
+    /// Reserves what the connection holds, and `more_bytes` for a command that subscribes.
+    ///
+    /// That includes its replies. Only the size of a single reservation shows whether the node is too small.
+    pub(crate) fn reserve_subscriptions(&mut self, more_bytes: usize) -> Result<(), MemoryError> {
+        self.hold(more_bytes, 0)
+    }
+
+    fn hold(&mut self, subscribing_bytes: usize, reply_bytes: usize) -> Result<(), MemoryError> {
+        let subscribed: usize =
+            self.subscriptions.as_ref().map_or(0, |all| all.bytes) + subscribing_bytes;
         let unanswered =
             self.socket.input.len() + self.parser.bytes + self.group_bytes + self.transaction.bytes;
-        let output: usize = self.socket.output.private_bytes() + more_bytes;
+        let output: usize = self.socket.output.private_bytes() + reply_bytes;
         if subscribed == 0 {
             self.subscriber_output = None;
             return self.share.hold(unanswered + output);
@@ -319,7 +331,7 @@ impl Connection {
             ("watch", _) => self.transaction.watch(&self.client, call).await?,
             _ if self.transaction.is_open() => self.transaction.queue(&self.client, call).await?,
             (name, _) if name.ends_with("subscribe") => {
-                self.subscribe(&call)?;
+                self.subscribe(call).await?;
                 // The region's other nodes count the subscription before the client hears of it.
                 self.client.data.flush_ephemeral().await;
                 return Ok(Bytes::new());
@@ -348,6 +360,9 @@ impl Connection {
         {
             return Ok(about::command_info(names, self.client.protocol));
         }
+        if call.command.name == "pubsub" {
+            return self.client.about_channels(call);
+        }
         let reply: Reply = self.node_reply(call).await?;
         Ok(reply.encoded(self.client.protocol))
     }
@@ -374,7 +389,6 @@ impl Connection {
                 tokio::task::yield_now().await;
                 self.client.publish_call(call).await
             }
-            ("pubsub", _) => self.client.about_channels(call),
             ("script", _) => self.client.keep_scripts(call).await,
             ("info", sections) => Ok(info::info(&self.client, sections).await),
             ("config", [verb, pairs @ ..])

@@ -108,7 +108,7 @@ fn stats(client: &Client) -> String {
                 .channels
                 .census()
                 .names(is_pattern, audience)
-                .len() as u64
+                .count() as u64
         })
     };
     let fields = [

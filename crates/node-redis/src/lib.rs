@@ -113,7 +113,7 @@ impl Redis {
             blocked: TaskTracker::new(),
             sharing: sharing::Sharing::default(),
             pops: pops::Pops::default(),
-            channels: channels::Channels::new(),
+            channels: channels::Channels::new(data.memory()),
             scripts: scripts::Scripts::new(data.memory()),
             settings: about::Settings::default(),
             notifications: notifications::setting::Setting::new(options.events),

@@ -3,23 +3,29 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 
 use atoll_core::permission::Verb;
 use atoll_core::types::mixed::{Call, Protocol, Reply, Scope, glob, names};
 use atoll_core::{Dot, VersionVector};
+use atoll_node_data::DataError;
 
-use crate::channels::{Audience, Inbox, Listener, Message, Topic};
+use crate::channels::{Audience, Channels, Inbox, Listener, Message, Topic};
 use crate::client::Client;
 use crate::connection::Connection;
+use crate::memory::{self, Share};
 use crate::refusals::{self, Answer, lower};
 use crate::socket::Socket;
 use crate::{Redis, locked};
 
 const NAME_BYTES_MAX: usize = 1024;
 const PAYLOAD_BYTES_MAX: usize = 8 << 20;
-/// What a subscription takes beside its name.
-const TOPIC_BYTES: usize = 256;
+/// What a subscription takes beside its name: entries in three half-full trees, and three small allocations.
+const TOPIC_BYTES: usize = 512;
+/// What a name takes while its command runs, beside a copy in the reply: the rest of that reply, an audience and a count.
+const ARGUMENT_BYTES: usize = 128;
+/// After so many changes, the census reports them and frees their memory.
+const STEP_TOPICS: usize = 1000;
 /// The placeholder for a shared payload.
 const EMPTY_BULK: &str = "$0\r\n\r\n";
 
@@ -54,16 +60,17 @@ impl Subscriptions {
 
     /// Subscribes, or unsubscribes if there is no audience. Returns the number of subscriptions.
     fn change(&mut self, topic: &Topic, audience: Option<Audience>) -> usize {
-        let bytes = TOPIC_BYTES + topic.name.len();
+        let bytes: usize = subscription_bytes(&topic.name);
         if let Some(audience) = audience {
             if self.topics.insert(topic.clone()) {
                 self.bytes += bytes;
             }
             let listener = Listener {
+                client_id: self.id,
                 audience,
                 inbox: Arc::clone(&self.inbox),
             };
-            self.redis.channels.add(topic, self.id, listener);
+            self.redis.channels.add(topic, listener);
         } else if self.topics.remove(topic) {
             self.redis.channels.remove(topic, self.id);
             self.bytes -= bytes;
@@ -72,13 +79,22 @@ impl Subscriptions {
     }
 
     fn clear(&mut self) {
-        let channels = &self.redis.channels;
-        for topic in std::mem::take(&mut self.topics) {
-            channels.remove(&topic, self.id);
+        for (number, topic) in (1_usize..).zip(std::mem::take(&mut self.topics)) {
+            self.redis.channels.remove(&topic, self.id);
+            if number.is_multiple_of(STEP_TOPICS) {
+                self.report_changes();
+            }
         }
         self.bytes = 0;
         drop(self.inbox.take());
-        channels.census().report_changes(&self.redis.data);
+        self.report_changes();
+    }
+
+    fn report_changes(&self) {
+        self.redis
+            .channels
+            .census()
+            .report_changes(&self.redis.data);
     }
 }
 
@@ -106,13 +122,13 @@ impl Connection {
                 .is_some_and(|own| !own.topics.is_empty())
     }
 
-    /// Also ends subscriptions. It answers once for each.
-    pub(crate) fn subscribe(&mut self, call: &Call) -> Answer<()> {
+    /// Also ends subscriptions, which needs no reservation. It answers once for each, or fails without any effect.
+    pub(crate) async fn subscribe(&mut self, call: Call) -> Answer<()> {
         let command = call.command.name;
         let (is_pattern, listens, mut names) = (
             command.starts_with('p'),
             !command.contains("un"),
-            call.arguments.clone(),
+            call.arguments,
         );
         let mut audiences = Vec::new();
         for name in names.iter().filter(|_| listens) {
@@ -121,6 +137,10 @@ impl Connection {
                 Verb::Read,
                 if is_pattern { glob::prefix(name) } else { name },
             )?);
+        }
+        if listens {
+            let bytes: usize = self.subscribing_bytes(is_pattern, &names);
+            self.reserve_subscriptions(bytes).map_err(DataError::from)?;
         }
         let own = self
             .subscriptions
@@ -133,26 +153,44 @@ impl Connection {
                     .map(|topic| topic.name.clone()),
             );
         }
-        let told =
-            |name: Reply, count: usize| Reply::Push(vec![command.into(), name, count.into()]);
-        let mut replies =
-            Vec::from_iter(names.is_empty().then(|| told(Reply::Nil, own.topics.len())));
-        replies.extend(names.into_iter().enumerate().map(|(index, name)| {
-            told(
-                name.clone().into(),
-                own.change(&Topic { is_pattern, name }, audiences.get(index).copied()),
-            )
-        }));
-        self.client
-            .redis
-            .channels
-            .census()
-            .report_changes(&self.client.data);
+        let mut counts: Vec<usize> = Vec::with_capacity(names.len());
+        for (index, name) in names.iter().cloned().enumerate() {
+            counts.push(own.change(&Topic { is_pattern, name }, audiences.get(index).copied()));
+            if counts.len().is_multiple_of(STEP_TOPICS) {
+                own.report_changes();
+                tokio::task::yield_now().await;
+            }
+        }
+        own.report_changes();
+        let remaining: usize = own.topics.len();
         if !listens {
             self.deliver()?;
         }
-        replies.iter().for_each(|reply| self.say(reply));
+        let told =
+            |name: Reply, count: usize| Reply::Push(vec![command.into(), name, count.into()]);
+        if names.is_empty() {
+            self.say(&told(Reply::Nil, remaining));
+        }
+        for (name, count) in names.into_iter().zip(counts) {
+            self.say(&told(name.into(), count));
+        }
         Ok(())
+    }
+
+    /// The memory that a command needs to subscribe to these names, and to reply.
+    fn subscribing_bytes(&self, is_pattern: bool, names: &[Bytes]) -> usize {
+        let mut bytes: usize = 0;
+        for name in names {
+            let is_new: bool = self.subscriptions.as_ref().is_none_or(|own| {
+                let name: Bytes = name.clone();
+                !own.topics.contains(&Topic { is_pattern, name })
+            });
+            bytes += ARGUMENT_BYTES + name.len();
+            if is_new {
+                bytes += subscription_bytes(name);
+            }
+        }
+        bytes
     }
 
     /// Empties the inbox. Disconnects a subscriber that has missed a message, does not read, or has lost its permission.
@@ -276,30 +314,53 @@ impl Client {
         Box::pin(self.redis.channels.publish(&self.data, message, after)).await;
     }
 
-    /// `PUBSUB`.
-    pub(crate) fn about_channels(&self, call: &Call) -> Answer<Reply> {
+    /// The encoded reply to `PUBSUB`.
+    pub(crate) fn about_channels(&self, call: &Call) -> Answer<Bytes> {
         let audience = self.check_channels(Verb::Read, b"")?;
         call.arguments
             .iter()
             .try_for_each(|name| check_length(name))?;
-        let channels = self.redis.channels.census();
-        Ok(match (&*lower(&call.arguments[0]), &call.arguments[1..]) {
-            ("channels", pattern @ ([] | [_])) => Reply::array(
-                channels
-                    .names(false, audience)
-                    .into_iter()
-                    .filter(|name| pattern.iter().all(|it| glob::matches(it, name))),
-            ),
-            ("numsub", names) => Reply::array(names.iter().flat_map(|name| {
-                [
-                    Reply::from(name.clone()),
-                    channels.subscribers(name, audience).into(),
-                ]
-            })),
-            ("numpat", []) => channels.names(true, audience).len().into(),
-            _ => return Err(refusals::subcommand(call, "CHANNELS, NUMSUB, NUMPAT")),
-        })
+        let channels: &Channels = &self.redis.channels;
+        match (&*lower(&call.arguments[0]), &call.arguments[1..]) {
+            ("channels", pattern @ ([] | [_])) => {
+                let mut names: Vec<Bytes> =
+                    channels.census().names(false, audience).cloned().collect();
+                names.retain(|name| pattern.iter().all(|it| glob::matches(it, name)));
+                self.encode_list(&names, |name| [Reply::from(name.clone())])
+            }
+            ("numsub", names) => self.encode_list(names, |name| {
+                let count: usize = channels.census().subscribers(name, audience);
+                [Reply::from(name.clone()), Reply::from(count)]
+            }),
+            ("numpat", []) => {
+                let count: usize = channels.census().names(true, audience).count();
+                Ok(Reply::from(count).encoded(self.protocol))
+            }
+            _ => Err(refusals::subcommand(call, "CHANNELS, NUMSUB, NUMPAT")),
+        }
     }
+
+    /// Reserves and encodes an array with `N` items for each name. One [`Reply`] for all names would take several times the memory.
+    fn encode_list<const N: usize>(
+        &self,
+        names: &[Bytes],
+        items: impl Fn(&Bytes) -> [Reply; N],
+    ) -> Answer<Bytes> {
+        let bytes: usize = memory::bytes_of(names);
+        let mut share: Share = Share::new(self.data.memory());
+        share.hold(bytes).map_err(DataError::from)?;
+        let mut out: BytesMut = BytesMut::with_capacity(bytes);
+        out.extend_from_slice(format!("*{}\r\n", N * names.len()).as_bytes());
+        for item in names.iter().flat_map(items) {
+            item.encode(self.protocol, &mut out);
+        }
+        Ok(out.freeze())
+    }
+}
+
+/// The name counts twice, because the shared trees can keep the copy of an earlier subscriber.
+fn subscription_bytes(name: &[u8]) -> usize {
+    TOPIC_BYTES + 2 * name.len()
 }
 
 fn check_length(name: &[u8]) -> Answer<()> {

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use atoll_node::{Node, NodeConfig, Running, Surroundings};
-use atoll_node_host::memory::{Backlog, MemoryBudget};
+use atoll_node_host::memory::{Backlog, MemoryBudget, MemoryError, Pool};
 use atoll_store::engine::MemoryEngine;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -63,6 +63,57 @@ async fn the_largest_write_displaces_a_slow_subscriber_that_is_blocked_or_has_un
     running.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn subscribing_and_listing_channels_reserve_their_memory_first() {
+    const NAMES: usize = 5000;
+    const ROUNDS: usize = 12;
+    let running: Running = Box::pin(start()).await;
+    let budget: MemoryBudget = running.node().host().memory.clone();
+    let busy: String = format!("-TRYAGAIN {}\r\n", MemoryError::Busy);
+    let (mut client, mut other) = (connect(&running).await, connect(&running).await);
+    let names = |round: usize| -> Vec<String> {
+        let numbers = round * NAMES..(round + 1) * NAMES;
+        numbers.map(|number| format!("c{number}")).collect()
+    };
+
+    let write = budget.charge(Pool::Apply, 336 * MIB);
+    for command in ["SUBSCRIBE", "PSUBSCRIBE"] {
+        send(&mut client, &format!("{command} {}", names(0).join(" "))).await;
+        expect(&mut client, &busy).await;
+    }
+    send(&mut client, "PUBLISH c0 x").await;
+    expect(&mut client, ":0\r\n").await;
+    drop(write);
+
+    for round in 0..ROUNDS {
+        send(
+            &mut client,
+            &format!("SUBSCRIBE {}", names(round).join(" ")),
+        )
+        .await;
+        let replies: Vec<String> = (round * NAMES + 1..)
+            .zip(names(round))
+            .map(|(count, name)| confirmation("subscribe", &name, count))
+            .collect();
+        expect(&mut client, &replies.concat()).await;
+    }
+    assert!(budget.reserved_bytes(Pool::Clients) > ROUNDS * NAMES * 500);
+
+    let write = budget.charge(Pool::Apply, 336 * MIB);
+    send(&mut other, "PUBSUB CHANNELS").await;
+    expect(&mut other, &busy).await;
+    send(&mut client, "UNSUBSCRIBE c0").await;
+    expect(
+        &mut client,
+        &confirmation("unsubscribe", "c0", ROUNDS * NAMES - 1),
+    )
+    .await;
+    send(&mut other, "PUBSUB NUMSUB c0 c1").await;
+    expect(&mut other, "*4\r\n$2\r\nc0\r\n:0\r\n$2\r\nc1\r\n:1\r\n").await;
+    drop((write, client, other));
+    running.stop().await;
+}
+
 async fn start() -> Running {
     let surroundings = Surroundings {
         engine: Some(Arc::new(MemoryEngine::new())),
@@ -108,6 +159,16 @@ async fn publish_until(
         }
     }
     panic!("the condition is still false after 64 MiB of messages");
+}
+
+async fn send(stream: &mut TcpStream, command: &str) {
+    let line: String = format!("{command}\r\n");
+    stream.write_all(line.as_bytes()).await.unwrap();
+}
+
+fn confirmation(command: &str, name: &str, count: usize) -> String {
+    let bulk = |text: &str| -> String { format!("${}\r\n{text}\r\n", text.len()) };
+    format!("*3\r\n{}{}:{count}\r\n", bulk(command), bulk(name))
 }
 
 async fn expect(stream: &mut TcpStream, expected: &str) {
