@@ -7,12 +7,14 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use atoll_core::VersionVector;
+use atoll_core::{Dot, VersionVector};
 use atoll_node_host::memory::{Backlog, MemoryBudget, Reservation};
 
 use super::Delivery;
 
 const BYTES_MAX: usize = 32 << 20;
+/// What a held message takes beside its own size: a deadline, a reservation, small allocations and spare capacity in its queue.
+const OVERHEAD_BYTES: usize = 256;
 const HELD_FOR: Duration = Duration::from_secs(30);
 
 #[derive(Default)]
@@ -37,20 +39,22 @@ impl Holding {
     pub(super) fn hold(&mut self, sender: u64, delivery: Delivery, memory: &MemoryBudget) -> u64 {
         let (queue, bytes) = (self.0.entry(sender).or_default(), delivery.message.bytes());
         queue.bytes += bytes;
+        let overhead: usize = OVERHEAD_BYTES + delivery.after.len() * size_of::<Dot>();
         queue.waiting.push_back((
             delivery,
             Instant::now() + HELD_FOR,
-            memory.charge_backlog(Backlog::Held, bytes),
+            memory.charge_backlog(Backlog::Held, bytes + overhead),
         ));
         self.shed(memory)
     }
 
     /// Drops the messages that do not fit into memory, and returns their number.
     pub(super) fn shed(&mut self, memory: &MemoryBudget) -> u64 {
-        let bytes_max: usize = BYTES_MAX.min(memory.backlog_bytes_max(Backlog::Held));
         let mut dropped = 0;
-        while self.0.values().map(|queue| queue.bytes).sum::<usize>() > bytes_max
+        while (self.0.values().map(|queue| queue.bytes).sum::<usize>() > BYTES_MAX
+            || memory.is_over_limit(Backlog::Held, 0))
             && let Some(longest) = self.0.values_mut().max_by_key(|queue| queue.bytes)
+            && longest.bytes > 0
         {
             longest.pop();
             dropped += 1;
@@ -87,6 +91,9 @@ impl Queue {
     fn pop(&mut self) {
         if let Some((delivery, ..)) = self.waiting.pop_front() {
             self.bytes -= delivery.message.bytes();
+        }
+        if self.waiting.capacity() > 4 * self.waiting.len() {
+            self.waiting.shrink_to(2 * self.waiting.len());
         }
     }
 }
@@ -138,6 +145,22 @@ mod tests {
         assert_eq!(holding.shed(&memory), 1);
         assert_eq!(holding.hold(3, delivery(1, vec![0; 3 << 20]), &memory), 1);
         assert_eq!(memory.reserved_bytes(Pool::Replication), small_bytes);
+    }
+
+    #[test]
+    fn short_messages_are_charged_for_their_queue_and_free_it() {
+        let memory = MemoryBudget::new(Plan::new(None, Some(512 << 20)));
+        let mut holding = Holding::default();
+        let queue_bytes = |holding: &Holding| -> usize {
+            holding.0[&1].waiting.capacity() * size_of::<(Delivery, Instant, Reservation)>()
+        };
+        for _ in 0..50_000 {
+            assert_eq!(holding.hold(1, delivery(1, vec![0]), &memory), 0);
+        }
+        assert!(queue_bytes(&holding) <= memory.backlog_bytes(Backlog::Held));
+        let _write = memory.charge(Pool::Apply, 336 << 20);
+        assert!(holding.shed(&memory) > 0);
+        assert!(queue_bytes(&holding) <= 3 * memory.backlog_bytes(Backlog::Held));
     }
 
     #[test]
