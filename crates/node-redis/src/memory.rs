@@ -68,34 +68,41 @@ pub(crate) async fn admit_write(
     budget: &MemoryBudget,
     batch: &Batch,
 ) -> Result<Option<Reservation>, MemoryError> {
-    admit(Pool::Requests, budget, batch, |bytes| WRITE_COPIES * bytes).await
+    admit(Pool::Requests, budget, batch_bytes(batch), |bytes| {
+        WRITE_COPIES * bytes
+    })
+    .await
 }
 
-/// Waits for the memory to log and apply a batch.
+/// Waits for the memory to log and apply a batch, with `probe_bytes` of arguments that will be added to it.
 pub(crate) async fn admit_write_from(
     pool: Pool,
     budget: &MemoryBudget,
     batch: &Batch,
+    probe_bytes: usize,
 ) -> Result<Option<Reservation>, MemoryError> {
-    admit(pool, budget, batch, write_bytes).await
+    admit(pool, budget, batch_bytes(batch) + probe_bytes, write_bytes).await
 }
 
 async fn admit(
     pool: Pool,
     budget: &MemoryBudget,
-    batch: &Batch,
+    bytes: usize,
     estimate: fn(usize) -> usize,
 ) -> Result<Option<Reservation>, MemoryError> {
-    let bytes: usize = batch
-        .calls
-        .iter()
-        .map(|call| bytes_of(&call.arguments))
-        .sum();
     if bytes <= UNCOUNTED_BYTES {
         return Ok(None);
     }
     let admitted = Box::pin(budget.admit(pool, estimate(bytes)));
     admitted.await.map(Some)
+}
+
+fn batch_bytes(batch: &Batch) -> usize {
+    batch
+        .calls
+        .iter()
+        .map(|call| bytes_of(&call.arguments))
+        .sum()
 }
 
 pub(crate) fn bytes_of(words: &[Bytes]) -> usize {

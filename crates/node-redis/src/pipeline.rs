@@ -10,16 +10,24 @@ use atoll_api::http::Reason;
 use atoll_core::types::mixed::{Batch, Call, Effect, Reply, Scope};
 use atoll_node_data::DataError;
 use atoll_node_data::scripts::{Output, ScriptStep, Written};
-use atoll_node_host::memory::Pool;
+use atoll_node_host::memory::{Pool, Reservation};
 
 use crate::client::Client;
 use crate::connection::Connection;
 use crate::notifications::commands;
+use crate::notifications::setting::KeyspaceEvents;
 use crate::refusals::{self, Answer, Refused};
-use crate::{popped, session};
+use crate::{memory, popped, session};
 
 /// The replies to commands in a row. None if nothing was written, and each is to be tried alone.
 pub(crate) type Row = Answer<Vec<Bytes>>;
+
+/// The memory of a write and its probes. Probes can take several times the memory of their batch, so none is built before admission.
+pub(crate) struct Admitted {
+    /// The setting that the memory covers. It can change during the wait.
+    enabled: KeyspaceEvents,
+    _memory: Option<Reservation>,
+}
 
 impl Connection {
     pub(crate) async fn answer_row(&mut self, calls: Vec<Call>) -> Answer<()> {
@@ -113,18 +121,46 @@ impl Client {
         script: Option<ScriptStep>,
         pop_id: Option<u64>,
     ) -> Result<Written, DataError> {
-        let enabled = self.redis.notifications.enabled();
-        let probed = enabled
-            .publishes(commands::CLASSES)
-            .then(|| commands::with_probes(batch));
-        let sent = probed.as_ref().unwrap_or(batch);
         // The arguments of scripts hold memory of `Pool::Requests`, so waiting for that pool could deadlock.
         let pool = if script.is_some() {
             Pool::Scripts
         } else {
             Pool::Requests
         };
-        let _memory = crate::memory::admit_write_from(pool, self.data.memory(), sent).await?;
+        let admitted: Admitted = self.admit_batch(pool, batch, 0).await?;
+        self.write_admitted(batch, script, pop_id, &admitted).await
+    }
+
+    /// Waits for the memory of a batch, the probes of its notifications, and `probe_bytes` of other probes.
+    pub(crate) async fn admit_batch(
+        &self,
+        pool: Pool,
+        batch: &Batch,
+        mut probe_bytes: usize,
+    ) -> Result<Admitted, DataError> {
+        let enabled: KeyspaceEvents = self.redis.notifications.enabled();
+        if enabled.publishes(commands::CLASSES) {
+            probe_bytes += commands::probe_bytes(batch);
+        }
+        Ok(Admitted {
+            enabled,
+            _memory: memory::admit_write_from(pool, self.data.memory(), batch, probe_bytes).await?,
+        })
+    }
+
+    /// The part of [`Client::write`] that follows admission.
+    pub(crate) async fn write_admitted(
+        &self,
+        batch: &Batch,
+        script: Option<ScriptStep>,
+        pop_id: Option<u64>,
+        admitted: &Admitted,
+    ) -> Result<Written, DataError> {
+        let enabled: KeyspaceEvents = admitted.enabled;
+        let probed = enabled
+            .publishes(commands::CLASSES)
+            .then(|| commands::with_probes(batch));
+        let sent = probed.as_ref().unwrap_or(batch);
         let mut written =
             Box::pin(
                 self.data

@@ -20,13 +20,14 @@ use tokio::time::Instant;
 use atoll_core::types::mixed::{Batch, Call, Effect, Scope};
 use atoll_node_data::scripts::{Output, Written};
 use atoll_node_data::{Data, DataError, EphemeralMessage};
+use atoll_node_host::memory::Pool;
 
 use self::pending::Pending;
 use crate::client::Client;
 use crate::connection::Connection;
-use crate::pipeline::Row;
+use crate::pipeline::{Admitted, Row};
 use crate::popped::{Popped, is_pop};
-use crate::probes::probe;
+use crate::probes::{bytes_for, probe};
 use crate::refusals::{Answer, Refused};
 use crate::{Redis, locked, memory};
 
@@ -129,6 +130,11 @@ impl Client {
         {
             return self.write(batch, None, None).await;
         }
+        let probe_bytes: usize = {
+            let pops = batch.calls.iter().filter(|call| is_pop(call));
+            bytes_for(pops.flat_map(Call::keys))
+        };
+        let admitted: Admitted = self.admit_batch(Pool::Requests, batch, probe_bytes).await?;
         let (mut probed, mut positions) = (batch.clone(), Vec::new());
         for call in std::mem::take(&mut probed.calls) {
             if self.can_undo(&batch.scope, &call) {
@@ -139,7 +145,7 @@ impl Client {
             positions.push(probed.calls.len());
             probed.calls.push(call);
         }
-        let mut written = self.write(&probed, None, None).await?;
+        let mut written = self.write_admitted(&probed, None, None, &admitted).await?;
         let replies = std::mem::take(&mut written.output).into_replies();
         written.output = Output::Redis(
             positions

@@ -158,3 +158,36 @@ test("short commands with huge replies stay within the memory budget", async (t)
   assert.match(tail, /-ERR reply omitted.*\r\n:1\r\n/);
   assert.ok(bytes > 1e6 && bytes < 129 << 20, `${bytes} bytes`);
 });
+
+/** The most memory that the node has had, in MiB. */
+const peakOf = (store) => Number(readFileSync(`/proc/${store.processes.eu.pid}/status`, "utf8").match(/VmHWM:\s+(\d+)/)?.[1]) / 1024;
+const namesOf = (/** @type {number} */ length) => Array.from({ length }, (_, n) => `n${n}`);
+
+for (const command of ["subscribe", "del", "lmpop"]) {
+  test(`a node that is too small for ${command} of many names rejects it before allocating`, { skip: process.platform !== "linux" }, async (t) => {
+    process.env.ATOLL_MEMORY_LIMIT = "128Mi";
+    const store = await nodes().finally(() => delete process.env.ATOLL_MEMORY_LIMIT);
+    t.after(() => store.stop());
+    const [redis, names] = [await store.client(), namesOf(249_990)];
+    await redis("config set notify-keyspace-events KEA");
+    const before = peakOf(store);
+    const [reply] = await redis.pipeline([command === "lmpop" ? [command, names.length, ...names, "left"] : [command, ...names]]);
+    assert.match(String(reply), /^-ERR too large: the request needs a node with at least \d+ MiB/);
+    // The arguments take 10 MiB.
+    assert.ok(peakOf(store) - before < 35, `${peakOf(store) - before} MiB`);
+    assert.equal(await redis("publish n0 x"), 0);
+  });
+}
+
+test("subscriptions take about the memory that they reserve", { skip: process.platform !== "linux" }, async (t) => {
+  const store = await nodes();
+  t.after(() => store.stop());
+  const [redis, subscriber, names] = [await store.client(), await store.client(), namesOf(100_000)];
+  const before = peakOf(store);
+  subscriber.socket.write(encoded(["subscribe", ...names]));
+  for (const [at, name] of names.entries()) assert.equal(String(await subscriber.next()), `subscribe,${name},${at + 1}`);
+  // The command reserves 66 MiB.
+  assert.ok(peakOf(store) - before < 80, `${peakOf(store) - before} MiB`);
+  assert.equal(await redis("publish n99999 x"), 1);
+  assert.deepEqual(await subscriber.next(), ["message", "n99999", "x"]);
+});

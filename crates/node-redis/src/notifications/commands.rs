@@ -11,10 +11,16 @@ use atoll_core::types::mixed::{Batch, Call};
 
 use super::Event;
 use crate::popped::{End, Popped};
-use crate::probes::{integer, probe};
+use crate::probes::{bytes_for, integer, probe};
 
 /// The classes of these events.
 pub(crate) const CLASSES: &str = "g$lshztn";
+
+/// The size of the arguments that [`with_probes`] adds.
+pub(crate) fn probe_bytes(batch: &Batch) -> usize {
+    let of_call = |call: &Call| -> usize { bytes_for(probed_keys(call).chain(stream_of(call))) };
+    2 * batch.calls.iter().map(of_call).sum::<usize>()
+}
 
 pub(crate) fn with_probes(batch: &Batch) -> Batch {
     let mut probed = batch.clone();
