@@ -175,7 +175,8 @@ impl Slot {
     }
 
     /// The bytes of its versions' values.
-    pub(crate) fn value_bytes(&self) -> usize {
+    #[must_use]
+    pub fn value_bytes(&self) -> usize {
         self.siblings
             .iter()
             .map(|version| version.content.value_bytes())

@@ -523,9 +523,10 @@ impl Data {
                 |_, page, vector| Ok((page, vector)),
             )
             .await?;
-        let memory: Reservation = self.hold_loaded(rows.iter().map(Row::bytes).sum())?;
+        let mut memory: Reservation = self.hold_loaded(rows.iter().map(Row::bytes).sum())?;
         for row in &mut rows {
-            self.ask_function(&catalog, row).await?;
+            let bytes: usize = self.ask_function(&catalog, row).await?;
+            super::merging::hold_result(&mut memory, bytes.saturating_sub(row.bytes()))?;
         }
         rows.retain(|row| wanted.takes(row));
         let rows = self
@@ -603,7 +604,8 @@ impl Data {
         Ok(slots)
     }
 
-    async fn ask_function(&self, catalog: &Catalog, row: &mut Row) -> Result<(), DataError> {
+    /// Returns the size of the merged value.
+    async fn ask_function(&self, catalog: &Catalog, row: &mut Row) -> Result<usize, DataError> {
         if let Row::Versions(row) = row
             && let Some(contest) = &row.contest
             && let Some(lens) = catalog.lens(&row.conflict.row.at.collection)
@@ -611,11 +613,12 @@ impl Data {
         {
             let (at, plan) = (&row.conflict.row.at, contest.plan.as_ref());
             row.merged = Some(self.merge_slot(&lens, at, plan).await?);
-            if let Some(Ok(Some(_))) = row.merged {
+            if let Some(Ok(Some(value))) = &row.merged {
                 row.conflict.resolved.get_or_insert(row.conflict.detected);
+                return Ok(value.data.len());
             }
         }
-        Ok(())
+        Ok(0)
     }
 }
 

@@ -177,9 +177,9 @@ impl Data {
             return self.read_items(limit, read, |page| show(page?)).await;
         }
         let ((mut keys, next), vector) = self.read_items(limit, read, |page| page).await?;
-        let _memory = self.hold_slots(keys.iter().map(|(_, slots)| slots))?;
+        let mut memory = self.hold_slots(keys.iter().map(|(_, slots)| slots))?;
         for (key, slots) in &mut keys {
-            Box::pin(self.merge(&view, key, slots)).await?;
+            Box::pin(self.merge(&view, key, slots, &mut memory)).await?;
         }
         Ok((self.run(|_| show((keys, next))).await?, vector))
     }

@@ -15,6 +15,7 @@ use atoll_core::view::{self, Lens};
 use atoll_core::{CollectionSpec, Key, UpdateDelete, merge, types};
 use atoll_store::query::{self, PageBounds, Slots};
 
+use super::metered::VALUE_COPIES;
 use super::{Data, DataError, lens};
 
 /// What one page of a preview looks at.
@@ -41,11 +42,14 @@ pub struct Difference<T> {
 
 impl Data {
     /// Answers with the first failure of the function. The slots that it fails on stay as they are.
+    ///
+    /// `memory` covers the slots, and grows with results that are larger.
     pub(crate) async fn merge(
         &self,
         lens: &Lens<'_>,
         key: &Key,
         slots: &mut Slots,
+        memory: &mut Reservation,
     ) -> Result<Option<String>, DataError> {
         let (Some(_), mut failure) = (&lens.spec.rules.merge, None) else {
             return Ok(None);
@@ -53,7 +57,11 @@ impl Data {
         for contest in merge::contests(lens, slots) {
             let at = SlotName::root(&lens.spec.name, key).at(slots[contest.slot].0.clone());
             match self.merge_slot(lens, &at, contest.plan.as_ref()).await? {
-                Ok(Some(merged)) => contest.settle(slots, &merged),
+                Ok(Some(merged)) => {
+                    let stored_bytes: usize = slots[contest.slot].1.value_bytes();
+                    hold_result(memory, merged.data.len().saturating_sub(stored_bytes))?;
+                    contest.settle(slots, &merged);
+                }
                 Ok(None) => {}
                 Err(why) => failure = failure.or(Some(why)),
             }
@@ -177,10 +185,16 @@ impl Data {
             keys.truncate(PREVIEW_CONFLICTS);
         }
         let mut differences = Vec::new();
+        let mut memory: Reservation = self.hold_slots(keys.iter().map(|(_, slots)| slots))?;
+        let memory_max: usize = memory.bytes() + VALUE_COPIES * PREVIEW_BYTES;
         for (key, mut before) in keys {
+            if memory.bytes() > memory_max {
+                next = Some(key);
+                break;
+            }
             let mut after = before.clone();
-            self.merge(&old, &key, &mut before).await?;
-            let failure = self.merge(&new, &key, &mut after).await?;
+            self.merge(&old, &key, &mut before, &mut memory).await?;
+            let failure = self.merge(&new, &key, &mut after, &mut memory).await?;
             if failure.is_some() || types::answer(&old, &before) != types::answer(&new, &after) {
                 differences.push(Difference {
                     before: show(&old, &key, &before),
@@ -228,4 +242,9 @@ impl Data {
         )
         .await
     }
+}
+
+/// Adds `bytes` of a function's result, and their rendered forms, to a read's reservation.
+pub(super) fn hold_result(memory: &mut Reservation, bytes: usize) -> Result<(), DataError> {
+    Ok(memory.resize_or_reject(memory.bytes() + VALUE_COPIES * bytes)?)
 }

@@ -78,7 +78,7 @@ impl Data {
     }
 
     /// Reserves what a read has loaded, and its rendered form, while the read waits for a later step such as a merge function.
-    pub(crate) fn hold_loaded(&self, bytes: usize) -> Result<Reservation, DataError> {
+    pub fn hold_loaded(&self, bytes: usize) -> Result<Reservation, DataError> {
         let counted = (2 * bytes).saturating_sub(STEP_BYTES);
         Ok(self.memory().admit_now(Pool::Clients, counted)?)
     }

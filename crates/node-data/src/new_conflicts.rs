@@ -72,6 +72,7 @@ impl NewConflicts {
             return Ok(Vec::new());
         };
         let (row, _) = self.data.conflict(id).await?;
+        let _memory = self.data.hold_loaded(row.as_ref().map_or(0, Row::bytes))?;
         Ok(row
             .iter()
             .filter(|row| self.wanted.takes(row))

@@ -107,9 +107,9 @@ impl Data {
             root.reveal();
         }
         let catalog = self.node().catalog();
-        let _memory = self.hold_slots([&slots])?;
+        let mut memory = self.hold_slots([&slots])?;
         let failure = self
-            .merge(&lens(&catalog, &collection)?, &key, &mut slots)
+            .merge(&lens(&catalog, &collection)?, &key, &mut slots, &mut memory)
             .await?;
         let is_small = query::size_of(&slots) <= READ_AT_ONCE_BYTES;
         let answer = move |_: &Data| {
@@ -214,9 +214,9 @@ impl Data {
         let (mut all, vector) = self
             .read_all(Arc::clone(&catalog), keys.clone(), bytes_max, true, stored)
             .await?;
-        let _memory = self.hold_slots(&all)?;
+        let mut memory = self.hold_slots(&all)?;
         for ((collection, key), slots) in keys.iter().zip(&mut all) {
-            Box::pin(self.merge(&lens(&catalog, collection)?, key, slots)).await?;
+            Box::pin(self.merge(&lens(&catalog, collection)?, key, slots, &mut memory)).await?;
         }
         let items = self.run(move |_| {
             keys.iter()

@@ -2,7 +2,7 @@
 //!
 //! - The budget is divided into [`Pool`]s, so apply and replication never wait for clients.
 //! - A task waits for a pool only while it holds reservations of earlier pools, in the order of [`Pool::ALL`]. Growing a reservation
-//!   never waits. Together, these rules exclude deadlock.
+//!   never waits. Together, these rules exclude deadlock. A task may poll a pool of which it holds memory, until a deadline.
 //! - Waiting is first come, first served. Part of each pool is kept for small reservations, which never queue behind large ones.
 //! - A reservation that exceeds its pool excludes all other large ones, so a committed or replicated entry of any size makes progress.
 //! - A request that cannot wait borrows from a shared overflow when its pool is full, so one slow client excludes nobody.

@@ -147,6 +147,7 @@ pub(crate) async fn get_conflict(http: V1, request: Request) -> Answer {
         let detail = "conflict not found; it may have been removed from the conflict ledger";
         Refused::new(Reason::NotFound, detail)
     })?;
+    let _memory = http.data().hold_loaded(found.bytes())?;
     let mut response = reply::json(StatusCode::OK, &shown(&http.node().catalog(), &found))?;
     reply::saw(&http, &mut response, &vector);
     Ok(response)

@@ -108,7 +108,7 @@ impl V1 {
                 declaring,
                 comparing: Semaphore::new(1),
                 advising: Semaphore::new(1),
-                large_conflicts: Arc::new(Semaphore::new(2)),
+                large_conflicts: Arc::new(Semaphore::new(settle::TURNS as usize)),
                 documents,
                 partitions: partitions::Isolated::default(),
             }),

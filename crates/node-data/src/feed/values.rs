@@ -108,10 +108,10 @@ impl Group {
                 .0);
         }
         let (mut values, _) = data.read_items(items, read, Ok).await?;
-        let _memory = data.hold_slots(&values.slots)?;
+        let mut memory = data.hold_slots(&values.slots)?;
         for (line, slots) in self.lines.iter().zip(&mut values.slots) {
             if let Some((lens, key)) = self.key_to_read(line) {
-                Box::pin(data.merge(&lens, key, slots)).await?;
+                Box::pin(data.merge(&lens, key, slots, &mut memory)).await?;
             }
         }
         data.run(move |_| self.write(values)).await

@@ -347,7 +347,8 @@ impl Restore {
         let attempt = || {
             let mut copy = slots.clone();
             async move {
-                let result = self.data.merge(lens, key, &mut copy).await;
+                let mut memory = self.data.hold_loaded(0)?;
+                let result = self.data.merge(lens, key, &mut copy, &mut memory).await;
                 result.map(|_| copy)
             }
             .boxed()

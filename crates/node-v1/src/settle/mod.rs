@@ -27,6 +27,7 @@ use atoll_node_data::Write;
 use atoll_node_http::bounds::JSON_DEPTH_MAX;
 use atoll_node_http::{Refused, body, json, path};
 
+pub(crate) use self::question::TURNS;
 use self::question::{RECORDED, Scope, Standing};
 use self::writes::Choice;
 use super::conflicts::{self, ConflictQuery};

@@ -24,7 +24,7 @@ const LARGE_BYTES: usize = 256 << 10;
 /// The values are held as read and as shown.
 const COPIES: usize = 2;
 /// All permits of `large_conflicts`.
-const TURNS: u32 = 2;
+pub(crate) const TURNS: u32 = 2;
 
 /// Which versions there are to choose from.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -49,6 +49,39 @@ async fn edits_of_different_lines_both_stand() {
     );
 }
 
+#[tokio::test]
+async fn merged_values_count_towards_the_memory_of_a_request() {
+    let spec = r#"type: Register, conflicts: {policy: Custom, merge: {source: "const merge = () => 'm'.repeat(9e5)"}}"#;
+    let limit = [("ATOLL_MEMORY_LIMIT".to_owned(), "160Mi".to_owned())];
+    let store = Store::start_in(&manifest(&[("c", spec)]), &[], &limit).await;
+    store.play("cut us").await;
+    for region in ["eu", "us"] {
+        let keys = (0..40).map(|n| (n.to_string(), json!(region)));
+        store.fill(region, "c", keys).await;
+    }
+    let key = json!({"collection": "c", "key": "0"});
+    let read = |count| json!({"keys": Vec::from_iter((0..count).map(|n| json!({"collection": "c", "key": format!("{n}")})))});
+    let mut put = key.clone();
+    put["put"] = json!(1);
+    let batch = |count| json!({"operations": vec![&put; count]});
+    store
+        .play(&format!(
+            "heal
+            eu POST /v1/read {} => 413 needs a node
+            eu POST /v1/read {}
+            eu POST /v1/batch {} => 413 needs a node
+            eu POST /v1/batch {}",
+            read(40),
+            read(4),
+            batch(40),
+            batch(4)
+        ))
+        .await;
+    let policy = r#"eu POST c/preview {"conflicts": {"policy": "LastWriterWins"}}"#;
+    let page = store.ok(policy).await;
+    assert!(page["next"].is_string() && page["items"].as_array().unwrap().len() < 10);
+}
+
 const FAILURES: [(&str, &str); 6] = [
     ("for (;;) {}", "steps"),
     ("'x'.repeat(1e9)", "memory"),
