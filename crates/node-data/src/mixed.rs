@@ -175,6 +175,7 @@ impl Data {
         script: Option<ScriptStep>,
         seen: VersionVector,
         pop_id: Option<u64>,
+        held_bytes: usize,
     ) -> Result<Written, DataError> {
         self.check_current(|data| data.check_batch(batch)).await?;
         let needed = batch.level();
@@ -184,7 +185,7 @@ impl Data {
             supported.map_err(|error| self.qualify(error.into()))?;
         }
         let mut write = Write::of(batch.intents());
-        write.script = script;
+        (write.script, write.held_bytes) = (script, held_bytes);
         write.seen.extend((!seen.is_empty()).then_some(seen));
         if let Some(id) = pop_id {
             super::requeue::identify(&mut write.request, id);

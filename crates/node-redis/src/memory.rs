@@ -1,8 +1,10 @@
 //! Bounds what all connections hold together: commands that have not run, and answers that were not taken.
 
+use std::collections::HashSet;
+
 use bytes::Bytes;
 
-use atoll_core::types::mixed::Batch;
+use atoll_core::types::mixed::{Batch, Call};
 use atoll_node_host::memory::{
     Backlog, MemoryBudget, MemoryError, Pool, Reservation, WRITE_COPIES, write_bytes,
 };
@@ -15,6 +17,8 @@ pub(crate) const UNCOUNTED_BYTES: usize = 64 << 10;
 pub(crate) const REQUEST_BYTES_MAX: usize = 16 << 20;
 /// What an argument takes beside its bytes.
 pub(crate) const WORD_BYTES: usize = size_of::<Bytes>();
+/// What a write takes for each key that it names: an intent in each copy of the request.
+const KEY_BYTES: usize = 1200;
 
 /// What one connection holds.
 pub(crate) struct Share(Reservation);
@@ -81,14 +85,18 @@ pub(crate) async fn admit_write_from(
     batch: &Batch,
     probe_bytes: usize,
 ) -> Result<Option<Reservation>, MemoryError> {
-    admit(pool, budget, batch_bytes(batch) + probe_bytes, write_bytes).await
+    admit(pool, budget, batch_bytes(batch) + probe_bytes, |bytes| {
+        let keys: HashSet<&Bytes> = batch.calls.iter().flat_map(Call::keys).collect();
+        write_bytes(bytes) + KEY_BYTES * (keys.len() + batch.watched.len())
+    })
+    .await
 }
 
 async fn admit(
     pool: Pool,
     budget: &MemoryBudget,
     bytes: usize,
-    estimate: fn(usize) -> usize,
+    estimate: impl FnOnce(usize) -> usize,
 ) -> Result<Option<Reservation>, MemoryError> {
     if bytes <= UNCOUNTED_BYTES {
         return Ok(None);
@@ -98,11 +106,9 @@ async fn admit(
 }
 
 fn batch_bytes(batch: &Batch) -> usize {
-    batch
-        .calls
-        .iter()
-        .map(|call| bytes_of(&call.arguments))
-        .sum()
+    let arguments = batch.calls.iter().map(|call| bytes_of(&call.arguments));
+    let watched = (batch.watched.iter()).map(|one| WORD_BYTES + one.root.key.as_bytes().len());
+    arguments.chain(watched).sum()
 }
 
 pub(crate) fn bytes_of(words: &[Bytes]) -> usize {

@@ -26,7 +26,7 @@ pub(crate) type Row = Answer<Vec<Bytes>>;
 pub(crate) struct Admitted {
     /// The setting that the memory covers. It can change during the wait.
     enabled: KeyspaceEvents,
-    _memory: Option<Reservation>,
+    memory: Option<Reservation>,
 }
 
 impl Connection {
@@ -144,7 +144,7 @@ impl Client {
         }
         Ok(Admitted {
             enabled,
-            _memory: memory::admit_write_from(pool, self.data.memory(), batch, probe_bytes).await?,
+            memory: memory::admit_write_from(pool, self.data.memory(), batch, probe_bytes).await?,
         })
     }
 
@@ -160,13 +160,16 @@ impl Client {
         let probed = enabled
             .publishes(commands::CLASSES)
             .then(|| commands::with_probes(batch));
+        let held_bytes: usize = admitted.memory.as_ref().map_or(0, Reservation::bytes);
         let sent = probed.as_ref().unwrap_or(batch);
-        let mut written =
-            Box::pin(
-                self.data
-                    .write_batch(sent, script, self.remote_session(), pop_id),
-            )
-            .await?;
+        let mut written = Box::pin(self.data.write_batch(
+            sent,
+            script,
+            self.remote_session(),
+            pop_id,
+            held_bytes,
+        ))
+        .await?;
         if probed.is_some() {
             let (replies, events) =
                 commands::split(batch, std::mem::take(&mut written.output).into_replies());

@@ -168,6 +168,8 @@ impl<'a> Draft<'a> {
     /// # Errors
     /// When it cannot be read, or a typed collection cannot hold a value.
     pub fn into_intents(self) -> Outcome<Vec<Intent>> {
+        let written: usize = self.keys.values().filter(|key| key.is_written).count();
+        self.effort.keep(written * Effort::OPERATION)?;
         self.space.removed().hold(self.effort.memory_bytes())?;
         let mut intents = Vec::new();
         for key in self.keys.into_values() {

@@ -40,6 +40,8 @@ impl<'a> Effort<'a> {
     pub(super) const KEY: usize = 1024;
     /// The memory of an edit, or of an intent, beside its name and value.
     pub(super) const EDIT: usize = 320;
+    /// The memory of a written key in its entry, beside its edits.
+    pub(super) const OPERATION: usize = 1400;
 
     pub(super) fn new(space: &'a dyn Keyspace, level: Level) -> Self {
         Effort {

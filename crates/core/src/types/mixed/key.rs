@@ -25,10 +25,11 @@ pub(super) struct KeyDraft<'a> {
     /// The kind that the command at hand works with.
     pub(super) kind: Kind,
     lengths: [usize; Kind::ALL.len()],
-    changes: BTreeMap<Kind, Changes>,
+    /// Boxed here and in [`Changes`], because the smallest tree has room for eleven values.
+    changes: BTreeMap<Kind, Box<Changes>>,
     was_present: bool,
     is_cleared: bool,
-    is_written: bool,
+    pub(super) is_written: bool,
     /// A command tried to remove the key or some of its elements.
     pub(super) is_removal_target: bool,
     /// The values that are written may depend on what was read.
@@ -41,7 +42,7 @@ pub(super) struct KeyDraft<'a> {
 #[derive(Default)]
 struct Changes {
     /// By id. Their stored rows count no more.
-    edited: BTreeMap<Bytes, Edited>,
+    edited: BTreeMap<Bytes, Box<Edited>>,
     /// Built by the first walk, which a command that only writes never needs.
     rows: Option<BTreeSet<Bytes>>,
     /// Where the stored rows that still count lie, so that pops in a row do not pass the popped ones again.
@@ -180,7 +181,7 @@ impl<'a> KeyDraft<'a> {
                 .values()
                 .flat_map(|changes| changes.edited.values());
             self.effort
-                .release(edited.map(Edited::assigned_bytes).sum());
+                .release(edited.map(|one| one.assigned_bytes()).sum());
             (self.lengths, self.changes, self.expires) = Default::default();
             self.is_cleared = true;
             self.note_write();
@@ -260,7 +261,7 @@ impl<'a> KeyDraft<'a> {
                     .map(|value| index::row(kind, &edit.name, value)),
             );
         }
-        let edited = Edited { edit, value };
+        let edited = Box::new(Edited { edit, value });
         let bytes = edited.assigned_bytes();
         if let Some(replaced) = changes.edited.insert(id, edited) {
             self.effort.release(replaced.assigned_bytes());
@@ -275,7 +276,11 @@ impl<'a> KeyDraft<'a> {
     }
 
     fn edited(&self, id: &Bytes) -> Option<&Edited> {
-        self.changes.get(&self.kind)?.edited.get(id)
+        self.changes
+            .get(&self.kind)?
+            .edited
+            .get(id)
+            .map(Box::as_ref)
     }
 
     /// Looks up an [`element::id`].
@@ -429,7 +434,7 @@ impl<'a> KeyDraft<'a> {
         else {
             return Ok(Vec::new());
         };
-        let Changes { edited, rest, .. } = self.changes.entry(kind).or_default();
+        let Changes { edited, rest, .. } = &mut **self.changes.entry(kind).or_default();
         let rest = rest.get_or_insert_with(|| Span {
             from: part.first.clone(),
             to: index::after(&part.last),
