@@ -5,7 +5,7 @@ from collections.abc import Container
 
 from nodes import COLLECTIONS, LIMITS_MIB, Node
 from protocols import Request, compact, web
-from workloads import MIB, Routes, Workloads
+from workloads import MIB, Prepared, Routes, Workloads
 
 READS = [
     "status", "overview", "listLinks", "listNodes", "listRegions", "getTopology", "getSettings", "listRestores",
@@ -64,3 +64,8 @@ def everything(routes: Routes, shrink: int, nodes: list[Node]) -> Workloads:
         yield call(operation, also=[400, 404])
     yield call("removeIssuer", also=[404])
     yield call("removeUser", also=[404])
+    dense_issuer = {**issuer, "jwks": {"keys": [KEY], "other": [[0]] * (16_000 // shrink)}}
+    setup = (call("putIssuer", {**dense_issuer, "audience": f"a{n}"}, f"dense{n}")[1] for n in range(128))
+    yield "listIssuers with dense key sets", Prepared(setup, call("listIssuers")[1])
+    removals = (call("removeIssuer", name=f"dense{n}")[1] for n in range(128))
+    yield "listIssuers after their removal", Prepared(removals, call("listIssuers")[1])

@@ -15,6 +15,14 @@ COLLECTIONS: list[dict[str, object]] = [{"name": name.lower(), "type": name} for
 COLLECTIONS += [{"name": "probe", "type": "Register"}]
 COLLECTIONS += [{"name": "indexed", "type": "Document", "fields": [{"path": "/tags", "each": True}, {"path": "/text"}]}]
 COLLECTIONS += [{"name": "mango", "type": "Revisions", "fields": [{"path": "/array"}]}]
+COLLECTIONS += [{"name": name, "type": "Document", **options} for name, options in {
+    "loose": {"fields": [{"path": "/tags", "each": True, "enforce": False}]},
+    "paired": {"fields": [{"path": "/tags", "each": True, "then": "/n"}, {"path": "/text", "then": "/m"}]},
+    "unique": {"fields": [{"path": f"/{field}", "unique": True, "enforce": False} for field in "abcd"]},
+    "homed": {"writes": {"at": "Home", "home": {"by": "Field", "field": "/home", "regions": ["eu"]}}},
+    "siblings": {"conflicts": {"policy": "KeepSiblings"}},
+}.items()]
+COLLECTIONS += [{"name": "merged", "type": "Register", "conflicts": {"policy": "Custom", "merge": {"source": "const merge = (base, all) => `${all[0].value}`.repeat(9e5)"}}}]
 # The first node gets the requests. Its region has followers, so that large writes also become Raft messages.
 NAMES = ["eu-0", "us-0", "ap-0", "small-0"]
 FOLLOWERS = ["eu-1", "eu-2"]

@@ -23,6 +23,7 @@ from pathlib import Path
 
 import contention
 import control
+import features
 import workloads
 from nodes import FOLLOWERS, LIMITS_MIB, NAMES, Node, configure, free_ports
 from probes import Probe
@@ -31,7 +32,7 @@ from protocols import TIMEOUT_SECONDS, Request, hang_up, web
 
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 HEALTH, SMALL_WRITE = web("GET", "/healthz"), web("PUT", "/v1/collections/probe/keys/k", 1)
-GROUPS = ["conflicts", "keys", "redis", "couch", "texts", "grown", "copies", "control", "contention"]
+GROUPS = ["conflicts", "keys", "redis", "couch", "texts", "features", "grown", "copies", "control", "contention"]
 FAILED = "FAILED: "
 
 
@@ -76,8 +77,8 @@ def check(options: argparse.Namespace, nodes: list[Node], archive: str, progress
     def plan(shrink: int, conflict: str) -> dict[str, workloads.Workloads]:
         return dict(zip(GROUPS, [
             workloads.conflicts(conflict), workloads.keys(shrink), workloads.commands(shrink), workloads.databases(shrink),
-            workloads.texts(shrink), workloads.grown(shrink), workloads.copies(routes, archive), control.everything(routes, shrink, nodes),
-            contention.largest_write(routes, shrink, nodes),
+            workloads.texts(shrink), features.everything(shrink), workloads.grown(shrink), workloads.copies(routes, archive),
+            control.everything(routes, shrink, nodes), contention.largest_write(routes, shrink, nodes),
         ], strict=True))
 
     for node in nodes:

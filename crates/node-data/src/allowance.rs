@@ -47,7 +47,6 @@ impl Attempts {
         let Some(first) = first else {
             return Ok(None);
         };
-        // Waiting would never free this memory.
         let own: usize = held_bytes.saturating_sub(shared_bytes(request.size()));
         let most: usize = budget
             .measured_plan()
@@ -78,10 +77,7 @@ impl Attempts {
             // The count of removals stops at the allowance, so the error names a limit that suffices for any number of them.
             bytes = bytes.max(with_margin(REMOVALS_MEMORY_MAX.saturating_sub(first)));
         }
-        budget
-            .check(Pool::Apply, bytes + own)
-            .map_err(with_sufficient_limit)?;
-        let mut reservation = Box::pin(budget.admit_to_apply(bytes, request.size()))
+        let mut reservation = Box::pin(budget.admit_beside_own(bytes, request.size(), own))
             .await
             .map_err(with_sufficient_limit)?;
         if self.retries == 0 {
@@ -203,7 +199,12 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_write_on_an_idle_node_never_waits_for_its_own_reservation() {
-        let node = |limit_bytes| MemoryBudget::new(Plan::new(None, Some(limit_bytes)));
+        let node = |limit_bytes| {
+            let budget = MemoryBudget::new(Plan::new(None, Some(limit_bytes)));
+            // The connection holds the command too, and does not report that.
+            std::mem::forget(budget.charge(Pool::Clients, 10 * MIB));
+            budget
+        };
         for own_mib in [10, 50, 130, 300] {
             for write_mib in (50..=310).step_by(20) {
                 let mut limit_bytes = 512 * MIB;

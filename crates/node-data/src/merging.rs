@@ -15,7 +15,7 @@ use atoll_core::view::{self, Lens};
 use atoll_core::{CollectionSpec, Key, UpdateDelete, merge, types};
 use atoll_store::query::{self, PageBounds, Slots};
 
-use super::metered::VALUE_COPIES;
+use super::metered::{STEP_BYTES, VALUE_COPIES};
 use super::{Data, DataError, lens};
 
 /// What one page of a preview looks at.
@@ -121,7 +121,7 @@ impl Data {
                 }
                 let needed: usize = MERGED_COPIES * bytes;
                 (self.memory()).check(Pool::Clients, held_bytes + loaded.bytes() + needed)?;
-                memory.resize_or_reject(needed)?;
+                grow(&mut memory, needed)?;
                 // A slice would keep the whole record in memory.
                 one.value.data = Bytes::copy_from_slice(&one.value.data);
                 all.push(one);
@@ -246,5 +246,15 @@ impl Data {
 
 /// Adds `bytes` of a function's result, and their rendered forms, to a read's reservation.
 pub(super) fn hold_result(memory: &mut Reservation, bytes: usize) -> Result<(), DataError> {
-    Ok(memory.resize_or_reject(memory.bytes() + VALUE_COPIES * bytes)?)
+    grow(memory, memory.bytes() + VALUE_COPIES * bytes)
+}
+
+/// A small request succeeds even if slow clients have filled the pool.
+fn grow(memory: &mut Reservation, bytes: usize) -> Result<(), DataError> {
+    if bytes <= STEP_BYTES {
+        memory.recharge(bytes);
+    } else {
+        memory.resize_or_reject(bytes)?;
+    }
+    Ok(())
 }

@@ -22,7 +22,7 @@ use super::record_loads::{Load, RecordLoads};
 use super::{Data, DataError};
 
 /// Reservations grow in these steps. The first step is free, because the number of concurrent reads bounds it.
-const STEP_BYTES: usize = 256 << 10;
+pub(crate) const STEP_BYTES: usize = 256 << 10;
 /// The decoded form of a record, without its key and value.
 const RECORD_BYTES: usize = 256;
 /// A record without a value, such as an index row.

@@ -74,7 +74,20 @@ impl MemoryBudget {
         bytes: usize,
         request_bytes: usize,
     ) -> Result<Reservation, MemoryError> {
-        self.check(Pool::Apply, bytes)?;
+        self.admit_beside_own(bytes, request_bytes, 0).await
+    }
+
+    /// Like [`MemoryBudget::admit_to_apply`], for a request that holds `own_bytes` beyond [`shared_bytes`]. Waiting never frees those.
+    ///
+    /// # Errors
+    /// The same.
+    pub async fn admit_beside_own(
+        &self,
+        bytes: usize,
+        request_bytes: usize,
+        own_bytes: usize,
+    ) -> Result<Reservation, MemoryError> {
+        self.check(Pool::Apply, bytes + own_bytes)?;
         let (deadline, wanted) = (
             Instant::now() + WAIT,
             bytes + 2 * self.capacity(Pool::Apply),
@@ -84,8 +97,8 @@ impl MemoryBudget {
         loop {
             self.measure(reservation.bytes);
             let spare = self.spare_bytes(request_bytes);
-            if bytes <= self.available_bytes()
-                && spare >= self.awaited_bytes(bytes)
+            if bytes + own_bytes <= self.available_bytes()
+                && spare + own_bytes >= self.awaited_bytes(bytes + own_bytes)
                 && self.backlogs_fit()
             {
                 reservation.record(spare.clamp(bytes, wanted));
