@@ -41,6 +41,7 @@ pub(crate) struct Connection {
     subscriber_output: Option<Box<SubscriberOutput>>,
     /// Of the commands that are being answered.
     group_bytes: usize,
+    group_words: usize,
 }
 
 impl Connection {
@@ -66,6 +67,7 @@ impl Connection {
             rejection: None,
             subscriber_output: None,
             group_bytes: 0,
+            group_words: 0,
         };
         if let Err(Refused::Error(last_words)) = connection.converse(ended).await {
             connection.say(&redis.options.error_reply(last_words));
@@ -86,7 +88,7 @@ impl Connection {
             if !group.is_empty() {
                 Box::pin(self.answer_all(group)).await?;
             }
-            self.group_bytes = 0;
+            (self.group_bytes, self.group_words) = (0, 0);
             if let Err(error) = self.reserve(0) {
                 // Whole commands free their memory by running, and nothing is read meanwhile.
                 let may_run = matches!(has_more, Ok(true))
@@ -128,6 +130,7 @@ impl Connection {
                 return Ok(false);
             };
             self.group_bytes += memory::bytes_of(&words);
+            self.group_words += words.len();
             group.push(
                 self.rejection
                     .take()
@@ -152,8 +155,12 @@ impl Connection {
     fn hold(&mut self, subscribing_bytes: usize, reply_bytes: usize) -> Result<(), MemoryError> {
         let subscribed: usize =
             self.subscriptions.as_ref().map_or(0, |all| all.bytes) + subscribing_bytes;
-        let unanswered =
-            self.socket.input.len() + self.parser.bytes + self.group_bytes + self.transaction.bytes;
+        let words: usize = self.parser.word_count() + self.group_words + self.transaction.words;
+        let unanswered = self.socket.input.len()
+            + self.parser.bytes
+            + self.group_bytes
+            + self.transaction.bytes
+            + memory::WORD_COPIES_BYTES * words;
         let output: usize = self.socket.output.private_bytes() + reply_bytes;
         if subscribed == 0 {
             self.subscriber_output = None;

@@ -17,8 +17,10 @@ pub(crate) const UNCOUNTED_BYTES: usize = 64 << 10;
 pub(crate) const REQUEST_BYTES_MAX: usize = 16 << 20;
 /// What an argument takes beside its bytes.
 pub(crate) const WORD_BYTES: usize = size_of::<Bytes>();
+/// What an argument takes beyond that, outside the limits of requests: its allocation, and the copies of its list.
+pub(crate) const WORD_COPIES_BYTES: usize = 96;
 /// What a write takes for each key that it names: an intent in each copy of the request.
-const KEY_BYTES: usize = 1200;
+const KEY_BYTES: usize = 1000;
 
 /// What one connection holds.
 pub(crate) struct Share(Reservation);
@@ -103,6 +105,12 @@ async fn admit(
     }
     let admitted = Box::pin(budget.admit(pool, estimate(bytes)));
     admitted.await.map(Some)
+}
+
+/// What the connection has reserved for a batch.
+pub(crate) fn connection_bytes(batch: &Batch) -> usize {
+    let words: usize = batch.calls.iter().map(|call| call.arguments.len()).sum();
+    batch_bytes(batch) + WORD_COPIES_BYTES * words
 }
 
 fn batch_bytes(batch: &Batch) -> usize {

@@ -69,6 +69,11 @@ impl Parser {
         Ok(Some(std::mem::take(&mut self.words)))
     }
 
+    /// The words that have arrived of an incomplete command.
+    pub(crate) fn word_count(&self) -> usize {
+        self.words.len()
+    }
+
     /// The name of the command that has arrived in part.
     pub(crate) fn unfinished(&self) -> Option<&Bytes> {
         self.words.first()

@@ -160,7 +160,8 @@ impl Client {
         let probed = enabled
             .publishes(commands::CLASSES)
             .then(|| commands::with_probes(batch));
-        let held_bytes: usize = admitted.memory.as_ref().map_or(0, Reservation::bytes);
+        let held_bytes: usize = (admitted.memory.as_ref())
+            .map_or(0, |own| own.bytes() + memory::connection_bytes(batch));
         let sent = probed.as_ref().unwrap_or(batch);
         let mut written = Box::pin(self.data.write_batch(
             sent,

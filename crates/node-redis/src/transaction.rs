@@ -31,6 +31,8 @@ pub(crate) struct Transaction {
     /// The reply to `EXEC`, if the commands were discarded for lack of memory.
     rejection: Option<String>,
     pub(crate) bytes: usize,
+    /// The arguments that `bytes` counts.
+    pub(crate) words: usize,
 }
 
 impl Transaction {
@@ -147,6 +149,7 @@ impl Transaction {
             return Err(TOO_LARGE.into());
         }
         self.bytes = bytes;
+        self.words += call.arguments.len();
         Ok(())
     }
 }
@@ -159,6 +162,7 @@ impl Connection {
             is_spoiled,
             rejection,
             bytes,
+            words: _,
         } = self.transaction.end().ok_or("ERR EXEC without MULTI")?;
         if let Some(why) = rejection {
             return Err(why.into());

@@ -1,0 +1,161 @@
+"""Requests whose cost depends on a collection's options, on conflicts, or on the number of keys and channels that they name."""
+
+import contextlib
+import http.client
+import itertools
+import json
+from collections.abc import Iterable, Iterator
+
+from nodes import Node
+from protocols import TIMEOUT_SECONDS, Request, redis, web
+from workloads import SMALL_READ, Prepared, Workloads, after, first_few, may_fail
+
+Operation = dict[str, object]
+TOO_SMALL = b"the request needs a node"
+
+
+def everything(shrink: int) -> Workloads:
+    for group in (indexes, merge_functions, ledger, many_names, feeds, leaves):
+        yield from group(shrink)
+
+
+def indexes(shrink: int) -> Workloads:
+    loose = f"/v1/collections/loose/keys/{'k' * 1024}"
+    yield "putKey with an unenforced array index", first_few(web("PUT", loose, {"tags": list(range(165_000 // shrink))}), SMALL_READ)
+    yield "dropCollection with a large index", drop("loose")
+    tags = [[{"collection": "paired", "key": "a", "patch": {"tags": list(range(1000 * n, 1000 * n + 1000 // shrink)), "n": n}}] for n in range(64)]
+    *siblings, last = concurrently(tags, also=[413])
+    yield "batch of siblings in a compound index", after(iter(siblings), last)
+    texts = [{"text": letter * (1_000_000 // shrink)} for letter in "abc"]
+    *siblings, last = concurrently([{"collection": "paired", "key": "b", "patch": patch}] for patch in [*texts, *({"m": n} for n in range(64))])
+    yield "batch of long siblings in a compound index", after(iter(siblings), last)
+    setup = web("PUT", "/v1/collections/homed/keys/k", {"home": "\n" * (500_000 // shrink)})
+    yield "batch with a long home field", after(iter([setup]), batch([{"collection": "homed", "key": "k", "patch": {}}] * (10_000 // shrink)))
+
+
+def merge_functions(shrink: int) -> Workloads:
+    """The function of `merged` returns 900 kB."""
+    keys: list[Operation] = [{"collection": "merged", "key": str(n)} for n in range(600 // shrink + 1)]
+    setup = iter(concurrently([{**key, "put": side} for key in keys] for side in (1, 2)))
+    for name, request in [
+        ("readKeys", web("POST", "/v1/read", {"keys": keys}, also=[413])),
+        ("listKeys", web("GET", "/v1/collections/merged/keys?values=true&limit=10000", also=[413])),
+        ("listConflicts", web("GET", "/v1/conflicts?collection=merged&limit=10000", also=[413])),
+        ("previewPolicy", web("POST", "/v1/collections/merged/preview", {"conflicts": {"policy": "LastWriterWins"}})),
+        ("batch", batch([{**keys[0], "put": 3}] * (10_000 // shrink), also=[413])),
+    ]:
+        yield f"{name} of merged values", Prepared(setup, request)
+    yield "batch of merged values that fit", first_few(batch([{**keys[0], "put": 3}] * 40), SMALL_READ)
+    yield "dropCollection with merged values", drop("merged")
+
+
+def ledger(shrink: int) -> Workloads:
+    def patch(collection: str, key: object, fields: object) -> list[Operation]:
+        return [{"collection": collection, "key": str(key), "patch": fields}]
+
+    def question(node: Node) -> bool:
+        status, _, body = fetch(node, "/v1/conflicts?collection=siblings&values=false")
+        return status == 200 and web("GET", f"/v1/conflicts/{json.loads(body)['conflicts'][0]['id']}/question")(node)
+
+    arrays = (batch(patch("siblings", "dense", {"o": {str(n): [[0]] * (250_000 // shrink)}})) for n in range(12))
+    race = concurrently([patch("siblings", "dense", {"o": {"n": 1}}), patch("siblings", "dense", {"o": None})])
+    yield "getQuestion in a dense Document", Prepared(itertools.chain(arrays, race), question)
+    yield "dropCollection with a conflict", drop("siblings")
+    text = "v" * (1_000_000 // shrink)
+    filled = (batch([one for field in range(8) for one in patch("siblings", key, {str(field): text})]) for key in range(64))
+    race = concurrently([one for key in range(64) for one in patch("siblings", key, {"x": side})] for side in (1, 2))
+    settle = web("POST", "/v1/conflicts/settle", {"collection": "siblings", "value": None}, also=[409, 412])
+    yield "settleConflicts in large Documents", Prepared(itertools.chain(filled, race), settle)
+    yield "dropCollection with large Documents", drop("siblings")
+    holders = (batch([one for field in "abcd" for one in patch("unique", key, {field: text})]) for key in range(100))
+    yield "listConflicts of long unique values", Prepared(holders, web("GET", "/v1/conflicts?collection=unique"))
+    yield "dropCollection with violations", drop("unique")
+    many = 10_000 // shrink
+    fields = (batch(patch("siblings", "deleted", dict.fromkeys(range(n * many, (n + 1) * many), 1))) for n in range(10))
+    deleted = itertools.chain(fields, [web("DELETE", "/v1/collections/siblings/keys/deleted")])
+    yield "readKeys of one deleted Document", Prepared(deleted, web("POST", "/v1/read", {"keys": [{"collection": "siblings", "key": "deleted"}] * many}))
+
+
+def many_names(shrink: int) -> Workloads:
+    def limited(*commands: list[object]) -> Request:
+        return may_fail(redis(*commands, also=TOO_SMALL))
+
+    def mset(keys: list[str]) -> list[object]:
+        return ["MSET", *(word for key in keys for word in (key, "v"))]
+
+    names = [f"n{n}" for n in range(249_990 // shrink)]
+    fitting = names[:100_000 // shrink]
+    yield "redis:strings MSET of 100,000 keys", first_few(redis(mset(fitting)), SMALL_READ)
+    yield "redis:keys DEL of 100,000 keys", first_few(redis(["DEL", *fitting]), SMALL_READ)
+    yield "redis:strings MSET of the most keys", first_few(limited(mset([f"m{name}" for name in names[:len(names) // 2]])), SMALL_READ)
+    yield "redis:keys DEL of the most keys", limited(["DEL", *names])
+    yield "redis:popping from the most keys", limited(["LMPOP", len(names), *names, "LEFT"])
+    yield "redis:scripts with the most keys", redis(["EVAL", "return 1", len(names), *names])
+    yield "redis:combining the most keys", redis(["ZUNION", len(names), *names])
+    notifying = redis(["CONFIG", "SET", "notify-keyspace-events", "KEA"])
+    yield "redis:keys DEL with notifications", Prepared(iter([notifying]), limited(["DEL", *(f"a{name}" for name in fitting)]))
+    silent = redis(["CONFIG", "SET", "notify-keyspace-events", ""])
+    yield "redis:channels SUBSCRIBE to the most channels", Prepared(iter([silent]), redis(["SUBSCRIBE", *names], ["UNSUBSCRIBE"]))
+
+
+def feeds(shrink: int) -> Workloads:
+    """The delete becomes one line of 240 MB."""
+    cursor: list[str] = []
+
+    def delete(node: Node) -> bool:
+        cursor.append(fetch(node, "/v1/changes?since=now")[1]["atoll-cursor"])
+        return redis(["DEL", "escaped"])(node)
+
+    def follow(node: Node) -> bool:
+        return web("GET", f"/v1/changes?writes=true&collection=mixed&since={cursor[0] if cursor else 'now'}")(node)
+
+    parts = (range(n * 10_000, n * 10_000 + 10_000 // shrink) for n in range(4))
+    fields = (redis(["HSET", "escaped", *(word for n in part for word in (b"%d" % n + b"\x01" * 1000, 1))]) for part in parts)
+    yield "changes with the writes of a large delete", Prepared(itertools.chain(fields, [delete]), follow)
+
+
+def leaves(shrink: int) -> Workloads:
+    base, text = "/couch/revisions/leaves", "x" * (7_990_000 // shrink)
+    revisions = [("a", n) for n in range(8)] + [(name, 0) for name in "bcd"]
+    documents = (web("PUT", f"{base}/{name}?new_edits=false", {"_rev": f"1-{n}", "text": text}) for name, n in revisions)
+    setup = itertools.chain([web("PUT", base, also=[412])], documents)
+    for name, request in [
+        ("_all_docs of large documents", web("GET", f"{base}/_all_docs?include_docs=true")),
+        ("_changes of large documents", web("GET", f"{base}/_changes?include_docs=true")),
+        ("_find of large documents", web("POST", f"{base}/_find", {"selector": {}})),
+        ("_bulk_get of large leaves", web("POST", f"{base}/_bulk_get", {"docs": [{"id": "a"}] * 2})),
+        ("{id} GET of large leaves", web("GET", f"{base}/a?open_revs=all")),
+    ]:
+        yield f"couch:{name}", Prepared(setup, request)
+    yield "couch:{database} DELETE with large leaves", web("DELETE", base, also=[404])
+
+
+def batch(operations: list[Operation], also: Iterable[int] = ()) -> Request:
+    return web("POST", "/v1/batch", {"operations": operations}, also=list(also))
+
+
+def drop(collection: str) -> Request:
+    return first_few(web("DELETE", f"/v1/admin/collections/{collection}?keepDeclared=true"), SMALL_READ)
+
+
+def concurrently(batches: Iterable[list[Operation]], also: Iterable[int] = ()) -> Iterator[Request]:
+    """Requests that share the context of the first one, so their writes conflict."""
+    context: list[str] = []
+
+    def with_context(operations: list[Operation]) -> Request:
+        def send(node: Node) -> bool:
+            if not context:
+                context.append(fetch(node, "/v1/collections/probe/keys/absent")[1]["atoll-context"])
+            # A slot holds a limited number of siblings.
+            return batch([{**one, "context": context[0]} for one in operations], [412, *also])(node)
+
+        return send
+
+    return map(with_context, batches)
+
+
+def fetch(node: Node, path: str) -> tuple[int, http.client.HTTPMessage, bytes]:
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.port, timeout=TIMEOUT_SECONDS)) as connection:
+        connection.request("GET", path)
+        response = connection.getresponse()
+        return response.status, response.headers, response.read()
