@@ -628,6 +628,22 @@ mod tests {
     }
 
     #[test]
+    fn a_text_is_metered_with_the_state_vector_of_its_client() {
+        let (collection, key): (CollectionName, Key) = ("c".parse().unwrap(), "k".parse().unwrap());
+        let (engine, budget) = (MemoryEngine::default(), limited(160));
+        // One client, and 2,000,000 clients.
+        let many: Vec<u8> = [vec![0x80, 0x89, 0x7A], [1, 1].repeat(2_000_000)].concat();
+        for (vector, fits) in [(vec![1, 1, 1], true), (many, false)] {
+            let meter = meter_of(&budget, Retains::Response, true);
+            let read = Metered(&engine, &meter);
+            let reader = Reader::open(&read, &collection, &key).unwrap();
+            let bytes: usize = crate::yjs::shape::check_state_vector(&vector).unwrap();
+            let loaded = footprint::load_beside(&reader, footprint::MERGE, bytes);
+            assert_eq!(loaded.is_ok(), fits);
+        }
+    }
+
+    #[test]
     fn a_text_is_metered_by_its_changes() {
         let (collection, key): (CollectionName, Key) = ("c".parse().unwrap(), "k".parse().unwrap());
         let engine = MemoryEngine::default();

@@ -312,19 +312,23 @@ impl Conversation {
         let (name, is_difference) = (name.as_deref(), matches!(heard, Heard::Difference(_)));
         match heard {
             Heard::StateVector(vector) => {
-                shape::check_state_vector(vector)?;
+                let decoded_bytes: usize = shape::check_state_vector(vector)?;
                 self.replies.extend(
                     Box::pin(sync(
                         text,
                         name.map(str::to_owned),
                         message.slice_ref(vector),
+                        decoded_bytes,
                     ))
                     .await?,
                 );
                 held.get_or_insert(0);
             }
             Heard::Difference(update) | Heard::Update(update) => {
+                // The check keeps a set of the update's clients.
+                let memory = text.data.admit_write(update.len(), None).await?;
                 let mut update = Checked::of(message.slice_ref(update), &text.data).await??;
+                drop(memory);
                 if !*may_write {
                     let said = match Box::pin(unless_known(text, update)).await?.is_empty() {
                         true => name.map(|_| Said::Durable),
@@ -381,9 +385,15 @@ impl Conversation {
 }
 
 /// The answers to a client's state vector. Hocuspocus waits to be asked for its difference each time.
-async fn sync(text: &Text, name: Option<String>, vector: Bytes) -> Result<Vec<Bytes>, Close> {
+async fn sync(
+    text: &Text,
+    name: Option<String>,
+    vector: Bytes,
+    decoded_bytes: usize,
+) -> Result<Vec<Bytes>, Close> {
     let read = text.read(move |reader| {
-        let (updates, name) = (footprint::load(reader, footprint::MERGE)?, name.as_deref());
+        let updates = footprint::load_beside(reader, footprint::MERGE, decoded_bytes)?;
+        let name: Option<&str> = name.as_deref();
         let mut replies =
             vec![Said::Difference(&updates::difference(&updates, &vector)?).write(name)];
         if name.is_some() {
@@ -397,10 +407,10 @@ async fn sync(text: &Text, name: Option<String>, vector: Bytes) -> Result<Vec<By
 /// A difference names all that was ever deleted. Mostly that is known, and opening a text then writes nothing.
 async fn unless_known(text: &Text, update: Checked) -> Result<Checked, Close> {
     let read = text.read(move |reader| {
-        let is_known = updates::covers(
-            &footprint::load(reader, footprint::CLOCKS)?,
-            std::slice::from_ref(&update.bytes),
-        );
+        let new: &[Bytes] = std::slice::from_ref(&update.bytes);
+        let new_bytes: usize = footprint::needed_bytes(new, footprint::CLOCKS);
+        let stored = footprint::load_beside(reader, footprint::CLOCKS, new_bytes)?;
+        let is_known = updates::covers(&stored, new);
         Ok(if is_known { Checked::empty() } else { update })
     });
     Ok(read.await?.0)

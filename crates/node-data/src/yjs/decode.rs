@@ -15,10 +15,30 @@ const DEPTH_MAX: usize = 100;
 /// Each takes some hundred bytes while it is merged.
 const RUNS_MAX: u64 = 2_000_000;
 
+/// Receives decoded ranges. A range of two bytes takes 24 in a list, so a check only counts them.
+pub(crate) trait Stretches {
+    fn push(&mut self, stretch: Stretch);
+}
+
+impl Stretches for Clocks {
+    fn push(&mut self, stretch: Stretch) {
+        self.add(stretch);
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct Count(pub(crate) usize);
+
+impl Stretches for Count {
+    fn push(&mut self, _: Stretch) {
+        self.0 += 1;
+    }
+}
+
 /// Shows each run, and adds what the update deletes.
 pub(crate) fn update<'a>(
     update: &'a [u8],
-    deleted: &mut Clocks,
+    deleted: &mut impl Stretches,
     visit: impl FnMut(Run<'a>),
 ) -> Result<(), Malformed> {
     update_within(update, RUNS_MAX, deleted, visit)
@@ -28,7 +48,7 @@ pub(crate) fn update<'a>(
 pub(super) fn update_within<'a>(
     update: &'a [u8],
     runs_max: u64,
-    deleted: &mut Clocks,
+    deleted: &mut impl Stretches,
     mut visit: impl FnMut(Run<'a>),
 ) -> Result<(), Malformed> {
     let (reader, mut clients, mut runs) = (&mut Reader(update), Clients::default(), 0);
@@ -126,7 +146,10 @@ fn passed<'a>(
     Ok(&before[..before.len() - reader.0.len()])
 }
 
-pub(crate) fn deletes(reader: &mut Reader<'_>, deleted: &mut Clocks) -> Result<(), Malformed> {
+pub(crate) fn deletes(
+    reader: &mut Reader<'_>,
+    deleted: &mut impl Stretches,
+) -> Result<(), Malformed> {
     let mut clients = Clients::default();
     for _ in 0..reader.number()? {
         let (client, mut end) = (clients.read(reader)?, 0);
@@ -137,7 +160,7 @@ pub(crate) fn deletes(reader: &mut Reader<'_>, deleted: &mut Clocks) -> Result<(
             }
             end = end_of(clock, reader.number()?)?;
             let first = Id { client, clock };
-            deleted.add(Stretch { first, end });
+            deleted.push(Stretch { first, end });
         }
     }
     Ok(())
@@ -145,14 +168,26 @@ pub(crate) fn deletes(reader: &mut Reader<'_>, deleted: &mut Clocks) -> Result<(
 
 /// All clocks that a state vector covers.
 pub(crate) fn state_vector(vector: &[u8]) -> Result<Clocks, Malformed> {
-    let (mut reader, mut covered) = (Reader(vector), Vec::new());
+    let mut covered = Clocks::default();
+    state_vector_into(vector, &mut covered)?;
+    covered.settle();
+    Ok(covered)
+}
+
+pub(crate) fn state_vector_into(
+    vector: &[u8],
+    covered: &mut impl Stretches,
+) -> Result<(), Malformed> {
+    let mut reader = Reader(vector);
     for _ in 0..reader.number()? {
         let (client, end) = (reader.number()?, reader.number()?);
         end_of(end, 1)?;
         let first = Id { client, clock: 0 };
-        covered.extend((end > 0).then_some(Stretch { first, end }));
+        if end > 0 {
+            covered.push(Stretch { first, end });
+        }
     }
-    reader.end().map(|()| Clocks::of(covered))
+    reader.end()
 }
 
 /// The clients that one half of an update has named.

@@ -4,7 +4,6 @@ use bytes::Bytes;
 
 use atoll_store::texts::Reader;
 
-use super::clocks::Clocks;
 use super::decode;
 use super::garbage::SNAPSHOT_CUTS_MAX;
 use super::run::kind;
@@ -16,7 +15,7 @@ use crate::metered::VALUE_COPIES;
 #[derive(Clone, Copy)]
 pub struct Footprint {
     run_bytes: usize,
-    range_bytes: usize,
+    pub(super) range_bytes: usize,
     /// The most runs that Yjs snapshots in the text can add.
     snapshot_cuts: usize,
 }
@@ -42,8 +41,17 @@ pub(super) const COMPACTION: Footprint = Footprint {
 
 /// All updates of a text, with the memory to process them.
 pub fn load(reader: &Reader<'_>, footprint: Footprint) -> Result<Vec<Bytes>, DataError> {
+    load_beside(reader, footprint, 0)
+}
+
+/// Like [`load`], for an operation that also needs `other_bytes` for its input.
+pub fn load_beside(
+    reader: &Reader<'_>,
+    footprint: Footprint,
+    other_bytes: usize,
+) -> Result<Vec<Bytes>, DataError> {
     let updates = reader.updates(reader.text.parts())?;
-    reserve(reader, &updates, footprint)?;
+    reserve_bytes(reader, needed_bytes(&updates, footprint) + other_bytes)?;
     Ok(updates)
 }
 
@@ -53,14 +61,26 @@ pub fn reserve(
     updates: &[Bytes],
     footprint: Footprint,
 ) -> Result<(), DataError> {
+    reserve_bytes(reader, needed_bytes(updates, footprint))
+}
+
+fn reserve_bytes(reader: &Reader<'_>, bytes: usize) -> Result<(), DataError> {
+    if bytes > SMALL_BYTES {
+        reader.reserve_memory(bytes)?;
+    }
+    Ok(())
+}
+
+/// The memory to process `updates`. 0 if they are short.
+pub fn needed_bytes(updates: &[Bytes], footprint: Footprint) -> usize {
     let encoded_bytes: usize = updates.iter().map(Bytes::len).sum();
     if encoded_bytes <= SMALL_BYTES {
-        return Ok(());
+        return 0;
     }
     let mut bytes = VALUE_COPIES * encoded_bytes;
     let mut value_bytes: usize = 0;
     for update in updates {
-        let mut deleted = Clocks::default();
+        let mut deleted = decode::Count::default();
         // The caller's own decoding stops at the same error.
         let _ = decode::update(update, &mut deleted, |run| {
             bytes += footprint.run_bytes;
@@ -68,9 +88,8 @@ pub fn reserve(
                 value_bytes += run.content.len();
             }
         });
-        bytes += deleted.0.len() * footprint.range_bytes;
+        bytes += deleted.0 * footprint.range_bytes;
     }
     // Any value can hold a snapshot, which needs at least one byte for each cut.
-    bytes += value_bytes.min(footprint.snapshot_cuts) * footprint.run_bytes;
-    Ok(reader.reserve_memory(bytes)?)
+    bytes + value_bytes.min(footprint.snapshot_cuts) * footprint.run_bytes
 }

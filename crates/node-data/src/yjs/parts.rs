@@ -52,8 +52,8 @@ pub fn split(update: &[u8], part_bytes: usize) -> Result<Vec<Vec<u8>>, Malformed
 
 /// Whether only the number of its changes makes an update invalid.
 pub fn has_too_many_changes(update: &[u8]) -> bool {
-    decode::update(update, &mut Clocks::default(), |_| ()).is_err()
-        && decode::update_within(update, u64::MAX, &mut Clocks::default(), |_| ()).is_ok()
+    decode::update(update, &mut decode::Count::default(), |_| ()).is_err()
+        && decode::update_within(update, u64::MAX, &mut decode::Count::default(), |_| ()).is_ok()
 }
 
 /// The update to write for a checked part. It is empty if the text already contains the part.

@@ -62,6 +62,9 @@ impl Shape {
     }
 }
 
-pub fn check_state_vector(vector: &[u8]) -> Result<(), Malformed> {
-    decode::state_vector(vector).map(drop)
+/// Returns the memory to decode the vector.
+pub fn check_state_vector(vector: &[u8]) -> Result<usize, Malformed> {
+    let mut clients = decode::Count::default();
+    decode::state_vector_into(vector, &mut clients)?;
+    Ok(clients.0 * super::footprint::CLOCKS.range_bytes)
 }

@@ -50,7 +50,7 @@ impl Checked {
     fn at_once(bytes: Bytes, level: Level) -> Result<Checked, Malformed> {
         let (mut inserts, mut first, mut is_json, mut has_hook) = (false, None, true, false);
         let mut is_safe: Result<(), Malformed> = Ok(());
-        decode::update(&bytes, &mut Clocks::default(), |run| {
+        decode::update(&bytes, &mut decode::Count::default(), |run| {
             inserts = true;
             first = first.or_else(|| Typed::of(&run));
             is_json &= document::json_of(&run)
