@@ -22,6 +22,9 @@ use atoll_node_data::Batch;
 use atoll_node_data::memory::Reservation;
 use atoll_node_data::{DataError, Database};
 
+/// What a document of a bulk request takes beside its JSON, until its row of the response is written.
+const DOCUMENT_BYTES: usize = 640;
+
 /// What became of a document; `None` while that is open.
 pub(super) type Outcome = Option<Result<Rev>>;
 
@@ -178,16 +181,17 @@ pub(super) async fn bulk(call: Call, body: Body) -> Result<Response> {
         // The reservation of the body covers this much.
         let mut covered_bytes = 2 * text.len();
         for text in json::elements(documents, "`docs` parameter")? {
+            let mut bytes: usize = DOCUMENT_BYTES;
             match Incoming::parse(text, None, None, is_replicated) {
                 Ok(document) => {
-                    let bytes = document.metadata_bytes();
-                    held.add(bytes.saturating_sub(covered_bytes))?;
-                    covered_bytes = covered_bytes.saturating_sub(bytes);
+                    bytes += document.metadata_bytes();
                     parsed.push(document);
                 }
                 Err(error) if is_replicated => refused.push(Row::of_unread(text, error)?),
                 Err(error) => return Err(error),
             }
+            held.add(bytes.saturating_sub(covered_bytes))?;
+            covered_bytes = covered_bytes.saturating_sub(bytes);
         }
         Ok((parsed, refused, held))
     };

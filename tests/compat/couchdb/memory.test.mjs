@@ -92,6 +92,7 @@ test("_bulk_docs reserves resolved stubs, validators' reasons and parsed histori
   const histories = await database("histories");
   const { _rev } = await call("GET", `${stubs}/a`);
   await lacksMemory(`${stubs}/_bulk_docs`, { docs: many(100, () => ({ _id: "a", _rev, _attachments: named(1000, { stub: true }) })) });
+  await lacksMemory(`${stubs}/_bulk_docs`, { docs: many(200_000, () => ({})) });
   await lacksMemory(`${reasons}/_bulk_docs`, { docs: many(1000, () => ({})) });
   const _revisions = { start: 20_000, ids: many(20_000, () => "a") };
   await lacksMemory(`${histories}/_bulk_docs`, { new_edits: false, docs: many(120, (n) => ({ _id: `d${n}`, _revisions })) });
