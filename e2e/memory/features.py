@@ -7,15 +7,15 @@ import json
 from collections.abc import Iterable, Iterator
 
 from nodes import Node
-from protocols import TIMEOUT_SECONDS, Request, redis, web
-from workloads import SMALL_READ, Prepared, Workloads, after, first_few, may_fail
+from protocols import TIMEOUT_SECONDS, Request, redis, web, websocket
+from workloads import SMALL_READ, Prepared, Workloads, after, first_few, may_fail, varint
 
 Operation = dict[str, object]
 TOO_SMALL = b"the request needs a node"
 
 
 def everything(shrink: int) -> Workloads:
-    for group in (indexes, merge_functions, ledger, many_names, feeds, leaves):
+    for group in (indexes, merge_functions, ledger, many_names, feeds, leaves, tiny_items):
         yield from group(shrink)
 
 
@@ -84,9 +84,9 @@ def many_names(shrink: int) -> Workloads:
         return ["MSET", *(word for key in keys for word in (key, "v"))]
 
     names = [f"n{n}" for n in range(249_990 // shrink)]
-    fitting = names[:100_000 // shrink]
-    yield "redis:strings MSET of 100,000 keys", first_few(redis(mset(fitting)), SMALL_READ)
-    yield "redis:keys DEL of 100,000 keys", first_few(redis(["DEL", *fitting]), SMALL_READ)
+    fitting = names[:80_000 // shrink]
+    yield "redis:strings MSET of 80,000 keys", first_few(redis(mset(fitting)), SMALL_READ)
+    yield "redis:keys DEL of 80,000 keys", first_few(redis(["DEL", *fitting]), SMALL_READ)
     yield "redis:strings MSET of the most keys", first_few(limited(mset([f"m{name}" for name in names[:len(names) // 2]])), SMALL_READ)
     yield "redis:keys DEL of the most keys", limited(["DEL", *names])
     yield "redis:popping from the most keys", limited(["LMPOP", len(names), *names, "LEFT"])
@@ -128,6 +128,22 @@ def leaves(shrink: int) -> Workloads:
     ]:
         yield f"couch:{name}", Prepared(setup, request)
     yield "couch:{database} DELETE with large leaves", web("DELETE", base, also=[404])
+
+
+def tiny_items(shrink: int) -> Workloads:
+    def connect(kind: int, payload: bytes) -> Request:
+        """A close frame is a valid reply. The node's greeting takes the first six bytes."""
+        return websocket("/live/text/tiny", bytes([0, kind]) + varint(len(payload)) + payload, 7)
+
+    base = "/couch/revisions/tiny"
+    empty = web("POST", f"{base}/_bulk_docs", {"docs": [{}] * (20_000 // shrink)})
+    yield "couch:_bulk_docs of empty documents", Prepared(iter([web("PUT", base, also=[412])]), empty)
+    yield "couch:{database} DELETE with empty documents", web("DELETE", base, also=[404])
+    ranges, clients = varint(63) + b"".join(bytes([2 * n, 1]) for n in range(63)), 124_000 // shrink
+    deletes = b"\x00" + varint(clients) + b"".join(varint(clients - n) + ranges for n in range(clients))
+    yield "live difference with many deleted ranges", connect(1, deletes)
+    clients = 3_600_000 // shrink
+    yield "live state vector of many clients", connect(0, varint(clients) + b"".join(varint(clients - n) + b"\x01" for n in range(clients)))
 
 
 def batch(operations: list[Operation], also: Iterable[int] = ()) -> Request:

@@ -101,7 +101,7 @@ def redis(*commands: list[object], also: bytes | None = None) -> Request:
 
 
 def websocket(path: str, message: bytes, reply_bytes: int) -> Request:
-    """Sends one short message, and reads `reply_bytes`."""
+    """Sends one message, and reads `reply_bytes`."""
     def send(node: Node) -> bool:
         try:
             with socket.create_connection(("127.0.0.1", node.port), TIMEOUT_SECONDS) as stream, stream.makefile("rb") as replies:
@@ -109,7 +109,8 @@ def websocket(path: str, message: bytes, reply_bytes: int) -> Request:
                                f"sec-websocket-version: 13\r\nsec-websocket-key: {'A' * 22}==\r\n\r\n".encode())
                 if b" 101 " not in replies.readline():
                     return False
-                stream.sendall(bytes([0x82, 0x80 | len(message), 0, 0, 0, 0]) + message)
+                length = bytes([0x80 | len(message)]) if len(message) < 126 else b"\xff" + len(message).to_bytes(8, "big")
+                stream.sendall(b"\x82" + length + bytes(4) + message)
                 return len(replies.read(reply_bytes)) == reply_bytes
         except ConnectionError:
             return False

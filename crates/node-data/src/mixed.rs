@@ -184,7 +184,7 @@ impl Data {
             let supported = self.node().check_level(needed, "Redis commands");
             supported.map_err(|error| self.qualify(error.into()))?;
         }
-        let mut write = Write::of(batch.intents());
+        let mut write = Write::of(self.work().run_sized(held_bytes, || batch.intents()));
         (write.script, write.held_bytes) = (script, held_bytes);
         write.seen.extend((!seen.is_empty()).then_some(seen));
         if let Some(id) = pop_id {

@@ -19,8 +19,8 @@ pub(crate) const REQUEST_BYTES_MAX: usize = 16 << 20;
 pub(crate) const WORD_BYTES: usize = size_of::<Bytes>();
 /// What an argument takes beyond that, outside the limits of requests: its allocation, and the copies of its list.
 pub(crate) const WORD_COPIES_BYTES: usize = 96;
-/// What a write takes for each key that it names: an intent in each copy of the request.
-const KEY_BYTES: usize = 1000;
+/// What a write takes for each key that it names: an intent in each copy of the request, and what the allowance omits. Measured.
+const KEY_BYTES: usize = 2200;
 
 /// What one connection holds.
 pub(crate) struct Share(Reservation);
