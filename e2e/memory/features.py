@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator
 
 from nodes import Node
 from protocols import TIMEOUT_SECONDS, Request, redis, web, websocket
-from workloads import SMALL_READ, Prepared, Workloads, after, first_few, may_fail, varint
+from workloads import SMALL_READ, Prepared, Workloads, after, first_few, varint
 
 Operation = dict[str, object]
 TOO_SMALL = b"the request needs a node"
@@ -78,7 +78,8 @@ def ledger(shrink: int) -> Workloads:
 
 def many_names(shrink: int) -> Workloads:
     def limited(*commands: list[object]) -> Request:
-        return may_fail(redis(*commands, also=TOO_SMALL))
+        """A lone client must get a result or the final error. The retryable error would repeat forever."""
+        return redis(*commands, final=TOO_SMALL)
 
     def mset(keys: list[str]) -> list[object]:
         return ["MSET", *(word for key in keys for word in (key, "v"))]

@@ -75,8 +75,8 @@ def finished_job(method: str, path: str, body: object) -> Request:
     return send
 
 
-def redis(*commands: list[object], also: bytes | None = None) -> Request:
-    """Any error fails the workload, unless it is retryable or contains `also`."""
+def redis(*commands: list[object], also: bytes | None = None, final: bytes | None = None) -> Request:
+    """Any error fails the workload, unless it is retryable or contains `also`. One that contains `final` counts as served."""
     def encode(command: list[object]) -> bytes:
         words = [word if isinstance(word, bytes) else str(word).encode() for word in command]
         return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
@@ -91,6 +91,8 @@ def redis(*commands: list[object], also: bytes | None = None) -> Request:
             while received := stream.recv(1 << 18):
                 recent = recent[-1000:] + received
                 if b"-" in recent and (error := re.search(rb"\n-(.*)\r", recent)):
+                    if final and final in error[1]:
+                        return True
                     assert error[1].startswith((b"TRYAGAIN", b"BUSY", b"LOADING")) or (also and also in error[1]), f"{commands[0][0]}: {error[1]!r}"
                     return False
                 if recent.endswith(b"+PONG\r\n"):

@@ -325,10 +325,7 @@ impl Conversation {
                 held.get_or_insert(0);
             }
             Heard::Difference(update) | Heard::Update(update) => {
-                // The check keeps a set of the update's clients.
-                let memory = text.data.admit_write(update.len(), None).await?;
-                let mut update = Checked::of(message.slice_ref(update), &text.data).await??;
-                drop(memory);
+                let mut update = Checked::admitted(message.slice_ref(update), &text.data).await??;
                 if !*may_write {
                     let said = match Box::pin(unless_known(text, update)).await?.is_empty() {
                         true => name.map(|_| Said::Durable),

@@ -74,7 +74,7 @@ pub(crate) async fn admit_write(
     budget: &MemoryBudget,
     batch: &Batch,
 ) -> Result<Option<Reservation>, MemoryError> {
-    admit(Pool::Requests, budget, batch_bytes(batch), |bytes| {
+    admit(Pool::Requests, budget, batch, 0, |bytes| {
         WRITE_COPIES * bytes
     })
     .await
@@ -87,7 +87,7 @@ pub(crate) async fn admit_write_from(
     batch: &Batch,
     probe_bytes: usize,
 ) -> Result<Option<Reservation>, MemoryError> {
-    admit(pool, budget, batch_bytes(batch) + probe_bytes, |bytes| {
+    admit(pool, budget, batch, probe_bytes, |bytes| {
         let keys: HashSet<&Bytes> = batch.calls.iter().flat_map(Call::keys).collect();
         write_bytes(bytes) + KEY_BYTES * (keys.len() + batch.watched.len())
     })
@@ -97,13 +97,18 @@ pub(crate) async fn admit_write_from(
 async fn admit(
     pool: Pool,
     budget: &MemoryBudget,
-    bytes: usize,
+    batch: &Batch,
+    probe_bytes: usize,
     estimate: impl FnOnce(usize) -> usize,
 ) -> Result<Option<Reservation>, MemoryError> {
+    let bytes: usize = batch_bytes(batch) + probe_bytes;
     if bytes <= UNCOUNTED_BYTES {
         return Ok(None);
     }
-    let admitted = Box::pin(budget.admit(pool, estimate(bytes)));
+    let needed: usize = estimate(bytes);
+    // No retry would free the connection's own share.
+    budget.check(pool, needed + connection_bytes(batch))?;
+    let admitted = Box::pin(budget.admit(pool, needed));
     admitted.await.map(Some)
 }
 

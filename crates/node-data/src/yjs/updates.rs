@@ -4,6 +4,7 @@ use bytes::Bytes;
 use serde::de::IgnoredAny;
 
 use atoll_core::Level;
+use atoll_node_host::memory::{self, Reservation};
 
 use super::clocks::Clocks;
 use super::lib0::Malformed;
@@ -31,6 +32,27 @@ pub struct Checked {
 impl Checked {
     /// The outer error means that the update could not be checked.
     pub async fn of(bytes: Bytes, data: &Data) -> Result<Result<Checked, Malformed>, DataError> {
+        Checked::within(bytes, data, None).await
+    }
+
+    /// Like [`Checked::of`], for a caller that holds no memory of the `requests` pool. The check keeps a set of the update's clients.
+    pub async fn admitted(
+        bytes: Bytes,
+        data: &Data,
+    ) -> Result<Result<Checked, Malformed>, DataError> {
+        let memory: Option<Reservation> = if bytes.len() > memory::SMALL_BYTES {
+            data.admit_write(bytes.len(), None).await?
+        } else {
+            None
+        };
+        Checked::within(bytes, data, memory).await
+    }
+
+    async fn within(
+        bytes: Bytes,
+        data: &Data,
+        memory: Option<Reservation>,
+    ) -> Result<Result<Checked, Malformed>, DataError> {
         let level = data.catalog().level;
         let checked = if bytes.len() <= SMALL_BYTES {
             Checked::at_once(bytes, level)
@@ -38,6 +60,7 @@ impl Checked {
             let checked = Box::pin(data.work().run(move || Checked::at_once(bytes, level))).await;
             checked.unwrap_or(Err(Malformed("the update cannot be decoded")))
         };
+        drop(memory);
         if level < Level::EXACT_TEXTS
             && let Ok(update) = &checked
             && !Box::pin(data.yrs_decodes(update.bytes.clone())).await?
