@@ -23,6 +23,8 @@ use crate::routes::{Routes, Told};
 const PARKED_RESUME_AFTER: Duration = Duration::from_secs(30);
 /// How long an arriving dependency can delay a restart. Until then, the link has no credit to deliver that dependency itself.
 const AWAITED_RESUME_AFTER: Duration = Duration::from_secs(5);
+/// A decoded entry takes up to about this many times the size of its frame.
+const DECODED_FACTOR: usize = 10;
 
 #[derive(Debug)]
 struct Link {
@@ -276,7 +278,7 @@ impl Inbox {
         Ok(received)
     }
 
-    fn receive(&mut self, item: Item, dependencies: VersionVector, received: &mut Received) {
+    fn receive(&mut self, mut item: Item, dependencies: VersionVector, received: &mut Received) {
         let (link, dot) = (item.link, item.dot);
         if let Some(state) = self.links.get_mut(&link) {
             state.queued += 1;
@@ -298,6 +300,10 @@ impl Inbox {
                 item.schedule(&mut self.scheduled, &mut self.advanced);
                 let now = item.since;
                 self.ready_bytes += item.frame.size();
+                // Credit counts frames, so a long queue keeps only those.
+                if DECODED_FACTOR * self.ready_bytes > self.limits.waiting_bytes {
+                    item.frame.forget();
+                }
                 self.ready.push_back(item);
                 self.wake(now);
             }

@@ -54,6 +54,12 @@ impl EntryFrame {
         self.bytes.len()
     }
 
+    /// Whether the decoded entry is still in memory.
+    #[must_use]
+    pub fn is_decoded(&self) -> bool {
+        (self.read.as_ref()).is_some_and(|read| read.lock().is_ok_and(|entry| entry.is_some()))
+    }
+
     /// Lets go of what was read: this is going to wait.
     pub fn forget(&mut self) {
         self.read = None;

@@ -658,3 +658,21 @@ fn an_entry_larger_than_the_room_is_not_sent_again_while_its_dependency_arrives(
         assert!(inbox.consumed(FROM_B) > 0);
     }
 }
+
+#[test]
+fn only_the_front_of_a_long_queue_stays_decoded() {
+    let entries: Vec<Bytes> = (2..=101).map(|seq| entry(A, seq, &[])).collect();
+    let mut inbox = inbox(InboxLimits {
+        waiting_bytes: 105 * entries[0].len(),
+        ..InboxLimits::default()
+    });
+    give(&mut inbox, FROM_A, &[entry(A, 1, &[])], 0);
+    assert_eq!(taken(&mut inbox), [(1, 1)]);
+    give(&mut inbox, FROM_A, &entries, 0);
+    let ready = inbox.take_ready(usize::MAX);
+    let decoded: Vec<bool> = ready.iter().map(|one| one.frame.is_decoded()).collect();
+    assert_eq!(decoded, [[true; 10].as_slice(), &[false; 90]].concat());
+    for one in ready {
+        assert_eq!(one.frame.take().unwrap().dot, one.dot);
+    }
+}
