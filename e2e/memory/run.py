@@ -77,7 +77,7 @@ def check(options: argparse.Namespace, nodes: list[Node], archive: str, progress
     def plan(shrink: int, conflict: str) -> dict[str, workloads.Workloads]:
         return dict(zip(GROUPS, [
             workloads.conflicts(conflict), workloads.keys(shrink), workloads.commands(shrink), workloads.databases(shrink),
-            workloads.texts(shrink), features.everything(shrink), workloads.grown(shrink), workloads.copies(routes, archive),
+            workloads.texts(shrink), features.everything(shrink), workloads.grown(shrink), workloads.copies(routes, archive, shrink),
             control.everything(routes, shrink, nodes), contention.largest_write(routes, shrink, nodes),
         ], strict=True))
 

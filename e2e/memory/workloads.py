@@ -36,7 +36,7 @@ def required(routes: Routes) -> set[str]:
     return {*routes, *(f"redis:{name}" for name in families if name.islower()), *(f"couch:{name}" for name in couch)}
 
 
-def copies(routes: Routes, archive: str) -> Workloads:
+def copies(routes: Routes, archive: str, shrink: int) -> Workloads:
     """Feeds, comparisons and backups of whatever the earlier groups wrote."""
     yield "changes", web("GET", "/v1/changes?values=true&collection=register")
     yield "changes of large entries", web("GET", "/v1/changes?limit=10000&collection=document")
@@ -54,6 +54,14 @@ def copies(routes: Routes, archive: str) -> Workloads:
     yield "deleteKeys", web("DELETE", "/v1/collections/document/keys?prefix=wide&limit=10000")
     # The key `grown` is too large for a restore on these nodes.
     yield "restore", finished_job(*routes["restore"], {**job, "backup": "all", "collections": ["document"], "prefix": "wide"})
+    later = {"name": "later", "archive": archive}
+    sets = [{"collection": "set", "key": f"{'r' * 1000}{n}", "ops": {"add": list(range(10_000 // shrink))}} for n in range(50)]
+    fields = {f"f{n}": n for n in range(140)}
+    wide = [{"collection": "document", "key": f"later{n}", "put": fields} for n in range(10_000 // shrink)]
+    entries = (web("POST", "/v1/batch", {"operations": operations}) for operations in (sets, wide))
+    yield "createBackup of large entries", Prepared(entries, finished_job(*routes["createBackup"], later))
+    yield "verifyBackups of large entries", finished_job(*routes["verifyBackups"], later)
+    yield "restore through large entries", finished_job(*routes["restore"], {**later, "backup": "later", "collections": ["document"], "prefix": "later"})
     yield "couch:{database} DELETE", web("DELETE", "/couch/revisions/db", also=[404])
     yield "restore of revisions", finished_job(*routes["restore"], {**job, "name": "revisions", "backup": "all", "collections": ["revisions"]})
     yield "dropCollection", web("DELETE", routes["dropCollection"][1].replace("{collection}", "set") + "?keepDeclared=true")

@@ -13,6 +13,7 @@ use atoll_api::http::{ArchiveContents, ArchiveGap, Backup, BackupList};
 use atoll_api::manifest::{ArchiveUrl, BackupName, Moment};
 use atoll_core::wire::pb;
 use atoll_core::{Level, StoreId, VersionVector};
+use atoll_store::engine::HUGE_VALUE_BYTES;
 
 use crate::bucket::Bucket;
 use crate::coverage::{Gap, HEARD_WITHIN_MS};
@@ -21,6 +22,7 @@ use crate::layout::{
     self, LATEST, Label, Latest, POINTS, Point, RESTORES, SEGMENTS, Segment, WHOLES, Whole, WholeId,
 };
 use crate::seal::{OBJECT_BYTES_MAX, Seal, hex};
+use crate::turn::{ObjectTurns, Turn, hold_briefly};
 use crate::variables::Variables;
 
 /// Objects that are on their way at once.
@@ -37,6 +39,7 @@ pub struct Archive {
     pub(crate) traffic: Arc<Traffic>,
     /// What was found wrong when it was claimed, and does not keep it from being written.
     pub(crate) warning: Option<String>,
+    pub(crate) turns: Option<ObjectTurns>,
 }
 
 /// Who has last written an archive, and how far it is.
@@ -129,6 +132,15 @@ impl Archive {
     /// Has it count there from now on.
     pub fn count_in(&mut self, traffic: Arc<Traffic>) {
         self.traffic = traffic;
+    }
+
+    /// Makes each transfer of a large object wait for a turn.
+    pub fn take_turns(&mut self, turns: ObjectTurns) {
+        self.turns = Some(turns);
+    }
+
+    pub(crate) async fn turn(&self) -> Option<Turn> {
+        Some(self.turns.as_ref()?().await)
     }
 
     /// What it holds.
@@ -286,7 +298,8 @@ impl Archive {
     }
 
     pub(crate) async fn segment(&self, number: u64) -> Result<Segment, ArchiveError> {
-        self.read(&layout::segment_name(number)).await
+        let segment: Segment = self.read(&layout::segment_name(number)).await?;
+        Ok(segment.detached())
     }
 
     pub(crate) async fn read<M: Message + Default>(&self, name: &str) -> Result<M, ArchiveError> {
@@ -299,7 +312,15 @@ impl Archive {
         &self,
         name: &str,
     ) -> Result<Option<M>, ArchiveError> {
-        self.find_within(name, OBJECT_BYTES_MAX).await
+        if self.turns.is_some() {
+            match self.find_within(name, HUGE_VALUE_BYTES).await {
+                // The second read tells a huge object from a corrupt one.
+                Err(ArchiveError::Object { .. }) => {}
+                found => return found,
+            }
+        }
+        let turn: Option<Turn> = self.turn().await;
+        hold_briefly(turn, Box::pin(self.find_within(name, OBJECT_BYTES_MAX))).await
     }
 
     /// An object over `bytes_max`, stored or decompressed, is an [`ArchiveError::Object`].

@@ -167,6 +167,7 @@ impl Archive {
                     label,
                     traffic: Arc::default(),
                     warning: None,
+                    turns: None,
                 });
             }
         };

@@ -66,35 +66,42 @@ impl Archive {
             if (1..=after_ms).contains(&all_written_ms) {
                 break;
             }
+            let (scratch, collections) = (Arc::clone(scratch), collections.to_vec());
             let mut rest = Rest { number, segment };
-            let mut batch = Batch::new();
-            while let Some(entry) = rest.next_entry()? {
-                if entry.times.written.millis() <= after_ms {
-                    continue;
-                }
-                let entry = wire::decode_entry(&entry.frame).map_err(|e| unreadable(number, &e))?;
-                let is_of_client = entry.changes_data();
-                for operation in entry.operations {
-                    let first = operation.writes.first();
-                    let is_escrow_transfer =
-                        first.is_some_and(|write| rights::is_gift(write.path()));
-                    if is_of_client
-                        && !is_escrow_transfer
-                        && collections.contains(&operation.collection)
-                    {
-                        let key = slot_key::key_prefix(&operation.collection, &operation.key);
-                        batch.put(FAMILY, &key, &[]);
-                    }
-                }
-            }
-            let scratch = Arc::clone(scratch);
-            aside(move || {
+            let rest: Rest = aside(move || {
+                let batch: Batch = keys_after(&mut rest, after_ms, &collections)?;
                 scratch.writable()?;
-                Ok(scratch.append(&batch, false)?)
+                scratch.append(&batch, false)?;
+                Ok(rest)
             })
             .await?;
             following = Some(rest);
         }
         Ok(written)
     }
+}
+
+/// Consumes the entries of a segment.
+fn keys_after(
+    rest: &mut Rest,
+    after_ms: u64,
+    collections: &[CollectionName],
+) -> Result<Batch, ArchiveError> {
+    let mut batch = Batch::new();
+    while let Some(entry) = rest.next_entry()? {
+        if entry.times.written.millis() <= after_ms {
+            continue;
+        }
+        let entry = wire::decode_entry(&entry.frame).map_err(|e| unreadable(rest.number, &e))?;
+        let is_of_client = entry.changes_data();
+        for operation in entry.operations {
+            let first = operation.writes.first();
+            let is_escrow_transfer = first.is_some_and(|write| rights::is_gift(write.path()));
+            if is_of_client && !is_escrow_transfer && collections.contains(&operation.collection) {
+                let key = slot_key::key_prefix(&operation.collection, &operation.key);
+                batch.put(FAMILY, &key, &[]);
+            }
+        }
+    }
+    Ok(batch)
 }

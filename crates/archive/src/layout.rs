@@ -137,6 +137,16 @@ pub(crate) struct Segment {
     pub(crate) begins_anew: bool,
 }
 
+impl Segment {
+    /// Decoded fields share their object's buffer. Readers keep `collections`, which must not keep the entries in memory.
+    pub(crate) fn detached(self) -> Segment {
+        Segment {
+            collections: Bytes::copy_from_slice(&self.collections),
+            ..self
+        }
+    }
+}
+
 /// A named backup: a whole copy, and the segments up to one.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(crate) struct Point {

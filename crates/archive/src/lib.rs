@@ -34,6 +34,6 @@ pub use coverage::{Hearing, Round};
 pub use error::ArchiveError;
 pub use later::KeysWritten;
 pub use replay::{Replay, Wanted};
-pub use turn::{Turn, Turns, hold_briefly};
+pub use turn::{ObjectTurns, Turn, Turns, hold_briefly};
 pub use variables::Variables;
 pub use write::{BackedUp, Writer};

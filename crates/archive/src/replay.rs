@@ -15,7 +15,7 @@ use atoll_store::restore::{Chunk, Step};
 use crate::archive::{AT_ONCE, Archive, vector};
 use crate::cut::{Archived, Cut, Rest, unreadable};
 use crate::error::{ArchiveError, unless_damaged};
-use crate::layout::{self, LATEST, Latest, Point, Whole, WholeId};
+use crate::layout::{self, LATEST, Latest, Point, Segment, Whole, WholeId};
 
 /// Bytes of entries in one step; the last one may go beyond.
 const STEP_BYTES: usize = 512 << 10;
@@ -172,7 +172,10 @@ impl Archive {
     ) -> BoxStream<'static, Result<Rest, ArchiveError>> {
         self.read_ahead(numbers.clone().map(layout::segment_name), AT_ONCE)
             .zip(stream::iter(numbers))
-            .map(|(segment, number)| segment.map(|segment| Rest { number, segment }))
+            .map(|(segment, number)| {
+                let segment: Segment = Segment::detached(segment?);
+                Ok(Rest { number, segment })
+            })
             .boxed()
     }
 }
@@ -215,7 +218,7 @@ impl Replay {
         loop {
             let frames = self.next_frames().await?;
             if !frames.is_empty() {
-                return Ok(Some(Step::Entries(frames.into())));
+                return Ok(Some(Step::Entries(frames)));
             }
             if !self.next_segment().await? {
                 return Ok(None);
@@ -261,7 +264,8 @@ impl Replay {
         Ok(true)
     }
 
-    async fn next_frames(&mut self) -> Result<Vec<u8>, ArchiveError> {
+    /// A large entry is a step of its own, which saves copying it.
+    async fn next_frames(&mut self) -> Result<Bytes, ArchiveError> {
         let (mut frames, at_ms) = (Vec::new(), self.plan.until_ms);
         while frames.len() < STEP_BYTES {
             let before = self.rest.segment.frames.clone();
@@ -270,6 +274,10 @@ impl Replay {
             };
             if self.taken.covers(entry.dot) {
                 continue;
+            }
+            if !frames.is_empty() && entry.frame.len() >= STEP_BYTES {
+                self.rest.segment.frames = before;
+                break;
             }
             if self.cut.is_none() && !self.rest.is_in_time(&entry, at_ms, &self.decided) {
                 self.rest.segment.frames = before;
@@ -289,12 +297,16 @@ impl Replay {
                 continue;
             }
             if (self.cut.as_ref()).is_none_or(|cut| cut.vector.covers(entry.dot)) {
-                frames.extend_from_slice(&self.once(&entry)?);
+                let frame: Bytes = self.once(&entry)?;
                 entry.raise(&mut self.taken);
                 entry.raise_decided(&mut self.decided);
+                if frames.is_empty() && frame.len() >= STEP_BYTES {
+                    return Ok(frame);
+                }
+                frames.extend_from_slice(&frame);
             }
         }
-        Ok(frames)
+        Ok(frames.into())
     }
 
     /// An entry that the archive's region wrote while it was away is there twice: as it was, and as it returned.

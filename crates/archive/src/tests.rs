@@ -25,6 +25,7 @@ use crate::server::Patience;
 use crate::{Archive, ArchiveError, Hearing, Owner, Round, Variables, Wanted, Writer};
 
 mod bad_days;
+mod large;
 mod servers;
 
 const KEY: &str = "a key of more than thirty-two characters";

@@ -1,12 +1,13 @@
-//! A segment can contain a huge entry, so a writer takes turns with the node's other large work.
+//! An object can contain a huge entry or slot, so its writer and readers take turns with the node's other large work.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
 use atoll_core::VersionVector;
 
-/// A slow bucket delays the node's other work by at most this much for each segment.
+/// A slow bucket delays the node's other work by at most this much for each object.
 const HOLD_MAX: Duration = Duration::from_secs(3);
 
 /// Releases its memory when dropped.
@@ -14,6 +15,9 @@ pub struct Turn(pub Box<dyn Send>);
 
 /// Waits for the memory to load the entries after a vector.
 pub type Turns = Box<dyn Fn(VersionVector) -> BoxFuture<'static, Turn> + Send + Sync>;
+
+/// Waits for the memory to transfer one large object.
+pub type ObjectTurns = Arc<dyn Fn() -> BoxFuture<'static, Turn> + Send + Sync>;
 
 /// Runs a `transfer` to or from a bucket, and releases `turn` early if the transfer is slow.
 pub async fn hold_briefly<G, F: Future + Unpin>(turn: Option<G>, mut transfer: F) -> F::Output {

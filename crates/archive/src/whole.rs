@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, future, stream};
 use object_store::PutMode;
 use prost::Message as _;
 use ring::rand::{self, SystemRandom};
@@ -20,10 +20,13 @@ use crate::coverage::Round;
 use crate::error::{ArchiveError, aside, unless_damaged};
 use crate::layout::{self, Segment, Whole, WholeId};
 use crate::seal::OBJECT_BYTES_MAX;
+use crate::turn::hold_briefly;
 use crate::write::Writer;
 
 /// Fewer entries than this are never worth a whole copy.
 const WORTH_A_WHOLE_BYTES: u64 = 16 << 20;
+/// The largest chunk that is written beside others. Only a single large slot exceeds it.
+const PARALLEL_BYTES_MAX: usize = 4 << 20;
 
 /// A whole copy that is written while entries are archived. It ends with this value.
 pub(crate) struct Copying(JoinHandle<Result<Copied, ArchiveError>>);
@@ -193,7 +196,7 @@ async fn write_chunks(
             Ok(content.map(|content| ((seal.digest(&content), content), chunks)))
         })
     });
-    let written = cut.map_ok(|(digest, content)| async move {
+    let write = move |digest: Bytes, content: Bytes| async move {
         let (name, bytes) = (layout::chunk_name(&digest), content.len() as u64);
         if unless_damaged(archive.content(&name, OBJECT_BYTES_MAX).await)?.is_none() {
             archive
@@ -201,6 +204,15 @@ async fn write_chunks(
                 .await?;
         }
         Ok((digest, bytes))
+    };
+    // A large chunk is written before the next one is cut.
+    let written = cut.and_then(|(digest, content)| async move {
+        let is_large: bool = content.len() > PARALLEL_BYTES_MAX;
+        let writing = write(digest, content).boxed();
+        if !is_large {
+            return Ok(writing);
+        }
+        Ok(future::ready(hold_briefly(archive.turn().await, writing).await).boxed())
     });
     let (digests, sizes): (Vec<Bytes>, Vec<u64>) =
         written.try_buffered(AT_ONCE).boxed().try_collect().await?;

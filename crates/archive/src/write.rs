@@ -76,7 +76,7 @@ impl Writer {
         let name = layout::segment_name(number);
         let last = unless_damaged(archive.find::<Segment>(&name).await)?.map(|last| Segment {
             frames: Bytes::new(),
-            ..last
+            ..last.detached()
         });
         if in_bucket.is_none() {
             let mut wholes = archive.wholes().await?.into_iter();

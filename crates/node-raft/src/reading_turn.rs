@@ -1,4 +1,4 @@
-//! Lets background readers of the replication log take turns with huge entries and enlarged allowances.
+//! Lets background readers of the replication log and of archives take turns with huge entries and enlarged allowances.
 
 use std::time::Duration;
 
@@ -23,13 +23,19 @@ impl Group {
     /// Waits for the memory to load entries from the arrival index `from`. `None` if the reader proceeds without a turn. Cancel-safe.
     pub async fn reading_turn(&self, large: &LargeEntries, from: u64) -> Option<ReadingTurn> {
         let memory: &MemoryBudget = &self.network.memory;
-        if memory.plan().limit_bytes? >= 2 * STANDARD_BYTES {
-            return None;
-        }
         // Such an entry can reach the log before the read begins.
         let is_arriving: bool =
             self.oversized.is_busy() || memory.reserved_bytes(Pool::Apply) > HUGE_VALUE_BYTES;
         if !is_arriving && !large.may_have_huge_from(from) {
+            return None;
+        }
+        self.loading_turn().await
+    }
+
+    /// Waits for the memory to load one huge entry. `None` if the reader proceeds without a turn. Cancel-safe.
+    pub async fn loading_turn(&self) -> Option<ReadingTurn> {
+        let memory: &MemoryBudget = &self.network.memory;
+        if memory.plan().limit_bytes? >= 2 * STANDARD_BYTES {
             return None;
         }
         let bytes: usize = 2 * UNKNOWN_BYTES;

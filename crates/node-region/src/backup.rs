@@ -174,7 +174,7 @@ impl Backups {
             .restore_from
             .as_ref()
             .is_some_and(|from| from.url == *url);
-        Ok(Archive::open(
+        let mut archive: Archive = Archive::open(
             url,
             &Variables::of_process(if is_origin {
                 RestoreFromSpec::VARIABLES
@@ -182,7 +182,9 @@ impl Backups {
                 BackupSettings::VARIABLES
             }),
         )
-        .await?)
+        .await?;
+        archive.take_turns(self.object_turns());
+        Ok(archive)
     }
 
     fn dropped_backup_status(&self) -> Option<BackupStatus> {

@@ -16,16 +16,22 @@ use atoll_node_host::memory::{Pool, Reservation};
 use atoll_node_region::backup::jobs::Failure;
 use atoll_node_region::node::LocalRegion;
 
+use crate::DataError;
+
 const FOLDER: &str = "scratch";
 /// The cache, the write buffers and apply share the memory equally.
 const MEMORY_PARTS: usize = 3;
 const MEMORY_BYTES_MAX: usize = 48 << 20;
+/// The largest step for which that memory suffices.
+const SMALL_STEP_BYTES: usize = 4 << 20;
+/// A step exists as it was loaded, in a write to storage, and in a write buffer.
+const STEP_COPIES: usize = 3;
 
 /// The folder goes with it.
 pub(super) struct Scratch {
     region: Region,
     _folder: Folder,
-    _memory: Reservation,
+    memory: Reservation,
 }
 
 struct Folder(PathBuf);
@@ -72,8 +78,12 @@ impl Scratch {
             if let Step::Chunk(chunk) = &mut step {
                 chunk.keep_only(collections);
             }
+            let turn: Option<Reservation> = scratch.turn_for(inner, &step).await?;
             scratch = work
-                .run(move || scratch.apply(step))
+                .run(move || {
+                    let _turn = turn;
+                    scratch.apply(step)
+                })
                 .await
                 .map_err(failed)??;
             next = replay.next().await?;
@@ -83,6 +93,20 @@ impl Scratch {
 
     pub(super) fn region(&self) -> &Region {
         &self.region
+    }
+
+    /// Waits for the memory to apply a large step, in turn with the large entries of other regions.
+    async fn turn_for(
+        &self,
+        inner: &LocalRegion,
+        step: &Step,
+    ) -> Result<Option<Reservation>, DataError> {
+        let (budget, bytes) = (&inner.host().memory, step.encoded_len());
+        if bytes <= SMALL_STEP_BYTES {
+            return Ok(None);
+        }
+        budget.check(Pool::Apply, STEP_COPIES * bytes + self.memory.bytes())?;
+        Ok(Some(budget.reserve_replicated(STEP_COPIES * bytes).await))
     }
 
     fn open(folder: Folder, identity: &Identity, memory: Reservation) -> Result<Scratch, Failure> {
@@ -99,7 +123,7 @@ impl Scratch {
         Ok(Scratch {
             region,
             _folder: folder,
-            _memory: memory,
+            memory,
         })
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use atoll_api::http::Reason;
 use atoll_api::manifest::{ArchiveUrl, BackupName, BackupSettings, Moment, Schedule, TimeSpan};
 use atoll_archive::{
-    Archive, BackedUp, Owner, Traffic, Turn, Turns, Variables, Writer, hold_briefly,
+    Archive, BackedUp, ObjectTurns, Owner, Traffic, Turn, Turns, Variables, Writer, hold_briefly,
 };
 use atoll_core::{Level, MemberState};
 
@@ -276,7 +276,16 @@ impl Backups {
         ));
         let mut writer: Writer = hold_briefly(turn, resuming).await?;
         writer.turns = Some(self.turns());
+        writer.archive.take_turns(self.object_turns());
         Ok(writer)
+    }
+
+    pub(super) fn object_turns(&self) -> ObjectTurns {
+        let raft = Arc::clone(&self.raft);
+        Arc::new(move || {
+            let raft = Arc::clone(&raft);
+            Box::pin(async move { Turn(Box::new(raft.group.loading_turn().await)) })
+        })
     }
 
     fn turns(&self) -> Turns {
