@@ -158,6 +158,10 @@ pub(super) async fn changes(mut call: Call, body: Body) -> Result<Response> {
         text => sequence(&call.http, text)?,
     };
     let included = Extras::if_included(params)?;
+    // A feed can stay open indefinitely.
+    if !filter.keeps_query() {
+        call.retained.replace(None);
+    }
     let feed = Feed {
         kind,
         includes_docs: included.is_some(),
@@ -181,6 +185,7 @@ pub(super) async fn changes(mut call: Call, body: Body) -> Result<Response> {
         http: call.http,
         database: call.database,
     };
+    drop(call.params);
     out::streamed(
         if kind == Kind::EventSource {
             "text/event-stream"

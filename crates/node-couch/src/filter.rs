@@ -1,6 +1,5 @@
 //! Which changes a client wants.
 
-use std::collections::HashSet;
 use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
@@ -13,6 +12,7 @@ use super::call::Call;
 use super::changes::Row;
 use super::design::{self, Design};
 use super::error::Error;
+use super::id_set::IdSet;
 use super::mango::{Projection, Selector, parse_selector};
 use super::memory;
 use super::shown::Shown;
@@ -21,7 +21,10 @@ use atoll_node_data::memory::Reservation;
 
 pub(super) enum Filter {
     None,
-    Ids(HashSet<String>),
+    Ids {
+        ids: IdSet,
+        _memory: Reservation,
+    },
     Design,
     Selector(Selector),
     Function {
@@ -40,9 +43,10 @@ impl Filter {
             |name| Error::bad_request(format!("`{name}` must be specified for this filter"));
         Ok(match params.text("filter") {
             None => Filter::None,
-            Some("_doc_ids") => Filter::Ids(serde_json::from_str(
-                params.text("doc_ids").ok_or_else(|| lacks("doc_ids"))?,
-            )?),
+            Some("_doc_ids") => {
+                let json = params.text("doc_ids").ok_or_else(|| lacks("doc_ids"))?;
+                Filter::listing(database, json)?
+            }
             // PouchDB doubles a name that has no slash.
             Some("_design" | "_design/_design") => Filter::Design,
             Some("_selector") => match params
@@ -71,6 +75,19 @@ impl Filter {
         })
     }
 
+    fn listing(database: &Database, json: &str) -> Result<Filter> {
+        let data = &database.data;
+        let mut held: Reservation = memory::hold(data, IdSet::parsing_bytes(json.len()))?;
+        let ids: IdSet = data.work().run_sized(json.len(), || IdSet::parse(json))?;
+        held.try_resize(ids.bytes().saturating_sub(memory::UNCOUNTED_BYTES));
+        Ok(Filter::Ids { ids, _memory: held })
+    }
+
+    /// Whether the filter lives in the memory that the request has reserved for its query.
+    pub(super) fn keeps_query(&self) -> bool {
+        matches!(self, Filter::Selector(_))
+    }
+
     fn calling(database: &Database, source: Arc<Source>) -> Result<Filter> {
         Ok(Filter::Function {
             _memory: memory::hold(&database.data, source.design.len() + source.text.len())?,
@@ -86,7 +103,7 @@ impl Filter {
     pub(super) fn page_copies(&self) -> usize {
         match self {
             Filter::Selector(_) => 1 + Projection::TEXT_COPIES,
-            Filter::None | Filter::Ids(_) | Filter::Design | Filter::Function { .. } => 1,
+            Filter::None | Filter::Ids { .. } | Filter::Design | Filter::Function { .. } => 1,
         }
     }
 
@@ -95,7 +112,7 @@ impl Filter {
         let documents = || rows.iter().flatten().flat_map(Row::judged).map(Shown::text);
         let verdicts: Vec<bool> = match self {
             Filter::None => return Ok(()),
-            Filter::Ids(ids) => {
+            Filter::Ids { ids, .. } => {
                 retain(rows, |id| ids.contains(id));
                 return Ok(());
             }

@@ -26,6 +26,7 @@ mod design;
 mod error;
 mod filter;
 mod gzip;
+mod id_set;
 mod incoming;
 mod index;
 mod json;

@@ -117,3 +117,18 @@ test("a batch reserves the parsed elements of a Mixed key", async () => {
   assert.match(json.detail, /memory/);
   await call("POST", `${store.servers.eu}/v1/batch`, put(40_000));
 });
+
+test("idle feeds keep only the memory of their document ids", async (t) => {
+  const url = await database("feeds", { _id: "d7" }, { _id: "other" });
+  const [ids, closing] = [many(120_000, (n) => `d${n}`), new AbortController()];
+  t.after(() => closing.abort());
+  // Parsing each list reserves 19 MiB, and the node has 140 MiB for large requests.
+  for (const doc_ids of [...many(12, () => ids), JSON.stringify(ids)]) {
+    const request = { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify({ doc_ids }), signal: closing.signal };
+    const response = await fetch(`${url}/_changes?feed=continuous&heartbeat=true&filter=_doc_ids`, request);
+    assert.equal(response.status, 200);
+    const { value } = await response.body.getReader().read();
+    assert.equal(JSON.parse(Buffer.from(value).toString()).id, "d7");
+  }
+  await call("PUT", `${url}/large`, { text: "x".repeat(3e6) });
+});
