@@ -74,48 +74,47 @@ pub(crate) async fn admit_write(
     budget: &MemoryBudget,
     batch: &Batch,
 ) -> Result<Option<Reservation>, MemoryError> {
-    admit(Pool::Requests, budget, batch, 0, |bytes| {
-        WRITE_COPIES * bytes
-    })
-    .await
+    let bytes: usize = batch_bytes(batch);
+    if bytes <= UNCOUNTED_BYTES {
+        return Ok(None);
+    }
+    let (needed, outer_bytes) = (WRITE_COPIES * bytes, connection_bytes(batch));
+    admit(Pool::Requests, budget, needed, outer_bytes).await
 }
 
 /// Waits for the memory to log and apply a batch, with `probe_bytes` of arguments that will be added to it.
+/// The request already holds `outer_bytes`.
 pub(crate) async fn admit_write_from(
     pool: Pool,
     budget: &MemoryBudget,
     batch: &Batch,
     probe_bytes: usize,
-) -> Result<Option<Reservation>, MemoryError> {
-    admit(pool, budget, batch, probe_bytes, |bytes| {
-        let keys: HashSet<&Bytes> = batch.calls.iter().flat_map(Call::keys).collect();
-        write_bytes(bytes) + KEY_BYTES * (keys.len() + batch.watched.len())
-    })
-    .await
-}
-
-async fn admit(
-    pool: Pool,
-    budget: &MemoryBudget,
-    batch: &Batch,
-    probe_bytes: usize,
-    estimate: impl FnOnce(usize) -> usize,
+    outer_bytes: usize,
 ) -> Result<Option<Reservation>, MemoryError> {
     let bytes: usize = batch_bytes(batch) + probe_bytes;
     if bytes <= UNCOUNTED_BYTES {
         return Ok(None);
     }
-    let needed: usize = estimate(bytes);
-    // No retry would free the connection's own share.
-    budget.check(pool, needed + connection_bytes(batch))?;
-    let admitted = Box::pin(budget.admit(pool, needed));
-    admitted.await.map(Some)
+    let keys: usize = HashSet::<&Bytes>::from_iter(batch.calls.iter().flat_map(Call::keys)).len();
+    let needed: usize = write_bytes(bytes) + KEY_BYTES * (keys + batch.watched.len());
+    admit(pool, budget, needed, outer_bytes).await
+}
+
+async fn admit(
+    pool: Pool,
+    budget: &MemoryBudget,
+    bytes: usize,
+    outer_bytes: usize,
+) -> Result<Option<Reservation>, MemoryError> {
+    // No retry would free the request's own memory.
+    budget.check(pool, bytes + outer_bytes)?;
+    Box::pin(budget.admit(pool, bytes)).await.map(Some)
 }
 
 /// What the connection has reserved for a batch.
 pub(crate) fn connection_bytes(batch: &Batch) -> usize {
     let words: usize = batch.calls.iter().map(|call| call.arguments.len()).sum();
-    batch_bytes(batch) + WORD_COPIES_BYTES * words
+    batch_bytes(batch) + WORD_COPIES_BYTES * (words + batch.watched.len())
 }
 
 fn batch_bytes(batch: &Batch) -> usize {

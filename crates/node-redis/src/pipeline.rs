@@ -27,6 +27,8 @@ pub(crate) struct Admitted {
     /// The setting that the memory covers. It can change during the wait.
     enabled: KeyspaceEvents,
     memory: Option<Reservation>,
+    /// What the request held before admission.
+    outer_bytes: usize,
 }
 
 impl Connection {
@@ -121,30 +123,35 @@ impl Client {
         script: Option<ScriptStep>,
         pop_id: Option<u64>,
     ) -> Result<Written, DataError> {
-        // The arguments of scripts hold memory of `Pool::Requests`, so waiting for that pool could deadlock.
+        // The undo of a pop shares the pool of scripts' commits.
         let pool = if script.is_some() {
             Pool::Scripts
         } else {
             Pool::Requests
         };
-        let admitted: Admitted = self.admit_batch(pool, batch, 0).await?;
+        let outer_bytes: usize = memory::connection_bytes(batch);
+        let admitted: Admitted = self.admit_batch(pool, batch, 0, outer_bytes).await?;
         self.write_admitted(batch, script, pop_id, &admitted).await
     }
 
     /// Waits for the memory of a batch, the probes of its notifications, and `probe_bytes` of other probes.
+    /// The request already holds `outer_bytes`.
     pub(crate) async fn admit_batch(
         &self,
         pool: Pool,
         batch: &Batch,
         mut probe_bytes: usize,
+        outer_bytes: usize,
     ) -> Result<Admitted, DataError> {
         let enabled: KeyspaceEvents = self.redis.notifications.enabled();
         if enabled.publishes(commands::CLASSES) {
             probe_bytes += commands::probe_bytes(batch);
         }
+        let budget = self.data.memory();
         Ok(Admitted {
             enabled,
-            memory: memory::admit_write_from(pool, self.data.memory(), batch, probe_bytes).await?,
+            memory: memory::admit_write_from(pool, budget, batch, probe_bytes, outer_bytes).await?,
+            outer_bytes,
         })
     }
 
@@ -160,8 +167,8 @@ impl Client {
         let probed = enabled
             .publishes(commands::CLASSES)
             .then(|| commands::with_probes(batch));
-        let held_bytes: usize = (admitted.memory.as_ref())
-            .map_or(0, |own| own.bytes() + memory::connection_bytes(batch));
+        let held_bytes: usize =
+            admitted.outer_bytes + admitted.memory.as_ref().map_or(0, Reservation::bytes);
         let sent = probed.as_ref().unwrap_or(batch);
         let mut written = Box::pin(self.data.write_batch(
             sent,

@@ -134,7 +134,9 @@ impl Client {
             let pops = batch.calls.iter().filter(|call| is_pop(call));
             bytes_for(pops.flat_map(Call::keys))
         };
-        let admitted: Admitted = self.admit_batch(Pool::Requests, batch, probe_bytes).await?;
+        let outer_bytes: usize = crate::memory::connection_bytes(batch);
+        let admitting = self.admit_batch(Pool::Requests, batch, probe_bytes, outer_bytes);
+        let admitted: Admitted = admitting.await?;
         let (mut probed, mut positions) = (batch.clone(), Vec::new());
         for call in std::mem::take(&mut probed.calls) {
             if self.can_undo(&batch.scope, &call) {

@@ -23,7 +23,7 @@ use atoll_core::types::mixed::{Batch, Call, Command, Effect, Reply};
 use atoll_isolation::Stopped;
 use atoll_node_data::DataError;
 use atoll_node_data::workers::Queue;
-use atoll_node_host::memory::{MemoryBudget, Pool};
+use atoll_node_host::memory::{MemoryBudget, Pool, Reservation};
 
 use self::cache::Cache;
 use self::execution::Request;
@@ -94,9 +94,11 @@ impl Client {
         }
         self.reach(&self.remote_session()).await?;
         let admitted = crate::memory::admit_write(self.data.memory(), &batch).await;
-        let _memory = admitted.map_err(DataError::from)?;
+        let memory = admitted.map_err(DataError::from)?;
         let fed = self.redis.pops.fed_by(&batch);
-        let finished = Box::pin(forwarded::run(Request::new(self.clone(), batch))).await?;
+        let mut request = Request::new(self.clone(), batch);
+        request.held_bytes += memory.as_ref().map_or(0, Reservation::bytes);
+        let finished = Box::pin(forwarded::run(request)).await?;
         let mut finished = finished.ok_or(Refused::Close)?;
         let observed = crate::session::observed_by(&finished.written);
         self.session.merge(&observed);

@@ -14,6 +14,7 @@ use tokio::time::Instant;
 
 use atoll_core::state::SlotName;
 use atoll_core::types::mixed::{Batch, Call};
+use atoll_node_data::memory::Pool;
 use atoll_node_data::scripts::{DecidedKeys, FORWARDED_BYTES_MAX, LockedKeys, ScriptStep, Written};
 use atoll_node_data::{DataError, WriteError};
 
@@ -32,6 +33,8 @@ const ATTEMPTS_PER_LOCKING: usize = 3;
 pub(super) struct Request {
     pub(super) client: Client,
     pub(super) batch: Batch,
+    /// The memory that the request holds while its scripts run and commit.
+    pub(super) held_bytes: usize,
     /// Set for a forwarded request, whose sender does not wait indefinitely.
     pub(super) start_by: Option<Instant>,
     /// Whether [`Progress::Forward`] is possible.
@@ -65,6 +68,7 @@ impl Request {
     pub(super) fn new(client: Client, batch: Batch) -> Request {
         Request {
             may_forward: may_write(&batch) && client.data.can_forward_scripts(),
+            held_bytes: crate::memory::connection_bytes(&batch),
             client,
             batch,
             start_by: None,
@@ -166,7 +170,11 @@ impl Request {
 
     /// `None` if a key has changed.
     async fn commit(&self, writes: &Batch) -> Result<Option<Written>, DataError> {
-        let writing = self.client.write(writes, Some(ScriptStep::Commit), None);
+        // The arguments hold memory of `Pool::Requests`, so waiting for that pool could deadlock.
+        let client: &Client = &self.client;
+        let admitted = client.admit_batch(Pool::Scripts, writes, 0, self.held_bytes);
+        let admitted = admitted.await?;
+        let writing = client.write_admitted(writes, Some(ScriptStep::Commit), None, &admitted);
         let mut written = Box::pin(writing).await?;
         let output = std::mem::take(&mut written.output);
         Ok((!output.replies().is_empty()).then_some(written))
