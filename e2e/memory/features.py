@@ -90,6 +90,8 @@ def many_names(shrink: int) -> Workloads:
     yield "redis:keys DEL of 80,000 keys", first_few(redis(["DEL", *fitting]), SMALL_READ)
     yield "redis:strings MSET of the most keys", first_few(limited(mset([f"m{name}" for name in names[:len(names) // 2]])), SMALL_READ)
     yield "redis:keys DEL of the most keys", limited(["DEL", *names])
+    watching = limited(["WATCH", *names[:135_000 // shrink]], ["MULTI"], ["SET", "watching", 1], ["EXEC"])
+    yield "redis:transactions that watch the most keys", watching
     yield "redis:popping from the most keys", limited(["LMPOP", len(names), *names, "LEFT"])
     yield "redis:scripts with the most keys", redis(["EVAL", "return 1", len(names), *names])
     yield "redis:combining the most keys", redis(["ZUNION", len(names), *names])

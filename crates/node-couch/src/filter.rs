@@ -35,7 +35,7 @@ pub(super) enum Filter {
 
 impl Filter {
     pub(super) async fn of(
-        Call {
+        call @ Call {
             database, params, ..
         }: &Call,
     ) -> Result<Filter> {
@@ -45,7 +45,7 @@ impl Filter {
             None => Filter::None,
             Some("_doc_ids") => {
                 let json = params.text("doc_ids").ok_or_else(|| lacks("doc_ids"))?;
-                Filter::listing(database, json)?
+                Filter::listing(call, json)?
             }
             // PouchDB doubles a name that has no slash.
             Some("_design" | "_design/_design") => Filter::Design,
@@ -75,12 +75,16 @@ impl Filter {
         })
     }
 
-    fn listing(database: &Database, json: &str) -> Result<Filter> {
-        let data = &database.data;
-        let mut held: Reservation = memory::hold(data, IdSet::parsing_bytes(json.len()))?;
+    fn listing(call: &Call, json: &str) -> Result<Filter> {
+        let data = &call.database.data;
+        let parsing: Reservation = memory::hold(data, IdSet::parsing_bytes(json.len()))?;
         let ids: IdSet = data.work().run_sized(json.len(), || IdSet::parse(json))?;
-        held.try_resize(ids.bytes().saturating_sub(memory::UNCOUNTED_BYTES));
-        Ok(Filter::Ids { ids, _memory: held })
+        // Beside these two, the lasting reservation would borrow from the overflow, and keep others out of it.
+        drop((parsing, call.retained.replace(None)));
+        Ok(Filter::Ids {
+            _memory: memory::hold(data, ids.bytes())?,
+            ids,
+        })
     }
 
     /// Whether the filter lives in the memory that the request has reserved for its query.

@@ -34,11 +34,15 @@ impl Group {
 
     /// Waits for the memory to load one huge entry. `None` if the reader proceeds without a turn. Cancel-safe.
     pub async fn loading_turn(&self) -> Option<ReadingTurn> {
-        let memory: &MemoryBudget = &self.network.memory;
-        if memory.plan().limit_bytes? >= 2 * STANDARD_BYTES {
+        if self.network.memory.plan().limit_bytes? >= 2 * STANDARD_BYTES {
             return None;
         }
-        let bytes: usize = 2 * UNKNOWN_BYTES;
+        self.turn_of(2 * UNKNOWN_BYTES).await
+    }
+
+    /// Waits for a turn with this much memory. `None` if a write waits for disk space. Cancel-safe.
+    pub async fn turn_of(&self, bytes: usize) -> Option<ReadingTurn> {
+        let memory: &MemoryBudget = &self.network.memory;
         let disk: &DiskHealth = &self.network.own_disk;
         // A leader admits large work through the pool, and a follower through Raft's turn.
         if self.leads() {

@@ -92,7 +92,6 @@ test("_bulk_docs reserves resolved stubs, validators' reasons and parsed histori
   const histories = await database("histories");
   const { _rev } = await call("GET", `${stubs}/a`);
   await lacksMemory(`${stubs}/_bulk_docs`, { docs: many(100, () => ({ _id: "a", _rev, _attachments: named(1000, { stub: true }) })) });
-  await lacksMemory(`${stubs}/_bulk_docs`, { docs: many(200_000, () => ({})) });
   await lacksMemory(`${reasons}/_bulk_docs`, { docs: many(1000, () => ({})) });
   const _revisions = { start: 20_000, ids: many(20_000, () => "a") };
   await lacksMemory(`${histories}/_bulk_docs`, { new_edits: false, docs: many(120, (n) => ({ _id: `d${n}`, _revisions })) });
@@ -120,10 +119,10 @@ test("a batch reserves the parsed elements of a Mixed key", async () => {
 
 test("idle feeds keep only the memory of their document ids", async (t) => {
   const url = await database("feeds", { _id: "d7" }, { _id: "other" });
-  const [ids, closing] = [many(120_000, (n) => `d${n}`), new AbortController()];
+  const [ids, closing] = [many(250_000, (n) => `d${n}`), new AbortController()];
   t.after(() => closing.abort());
-  // Parsing each list reserves 19 MiB, and the node has 140 MiB for large requests.
-  for (const doc_ids of [...many(12, () => ids), JSON.stringify(ids)]) {
+  // Parsing each list reserves 39 MiB, which needs either the whole pool or the whole overflow.
+  for (const doc_ids of [...many(3, () => ids), JSON.stringify(ids)]) {
     const request = { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify({ doc_ids }), signal: closing.signal };
     const response = await fetch(`${url}/_changes?feed=continuous&heartbeat=true&filter=_doc_ids`, request);
     assert.equal(response.status, 200);

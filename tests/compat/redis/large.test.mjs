@@ -192,25 +192,17 @@ test("subscriptions take about the memory that they reserve", { skip: process.pl
   assert.deepEqual(await subscriber.next(), ["message", "n99999", "x"]);
 });
 
-test("a lone write near the memory limit succeeds or names the limit", async (t) => {
-  process.env.ATOLL_MEMORY_LIMIT = "256Mi";
+test("the limit that a script's commit names includes the script's arguments", async (t) => {
+  process.env.ATOLL_MEMORY_LIMIT = "192Mi";
   const store = await nodes().finally(() => delete process.env.ATOLL_MEMORY_LIMIT);
   t.after(() => store.stop());
   const redis = await store.client();
-  await until("the store has feature level 10", async () => (await redis("xadd level 1-1 a b")) === "1-1");
-  const script = "for n = 1, tonumber(ARGV[1]), 100 do local words = {} for m = n, n + 99 do table.insert(words, 'k' .. m) table.insert(words, 1) end redis.call('mset', unpack(words)) end";
-  const requests = {
-    watch: (/** @type {number} */ keys) => [["watch", ...namesOf(3 * keys)], ["multi"], ["set", "a", "b"], ["exec"]],
-    script: (/** @type {number} */ keys) => [["eval", script, 0, keys, "x".repeat(8e6)]],
+  const script = "for n = 1, 20000, 500 do local words = {} for m = n, n + 499 do table.insert(words, 'k' .. m) table.insert(words, 1) end redis.call('mset', unpack(words)) end";
+  const needed = async (/** @type {string} */ argument) => {
+    const reply = String(await redis("eval", script, 0, argument));
+    return Number(reply.match(/needs a node with at least (\d+) MiB/)?.[1] ?? assert.fail(reply));
   };
-  for (const [name, request] of Object.entries(requests)) {
-    // Each step is narrower than the memory that the request holds before it is admitted.
-    let [keys, reply] = [32_000, ""];
-    do {
-      keys -= 400;
-      reply = String((await redis.pipeline(request(keys))).at(-1));
-    } while (reply.includes("needs a node") && keys > 4000);
-    assert.doesNotMatch(reply, /^-/, `${name} of ${keys}`);
-    assert.ok(keys < 31_600, name);
-  }
+  const alone = await needed("x");
+  // The request holds five copies of its arguments.
+  assert.ok((await needed("x".repeat(2 << 20))) >= alone + 10);
 });

@@ -13,6 +13,7 @@ use atoll_store::restore::Step;
 use atoll_store::{Command, Identity, Outcome, Region, StoreError, Upkeep};
 
 use atoll_node_host::memory::{Pool, Reservation};
+use atoll_node_raft::reading_turn::ReadingTurn;
 use atoll_node_region::backup::jobs::Failure;
 use atoll_node_region::node::LocalRegion;
 
@@ -78,7 +79,7 @@ impl Scratch {
             if let Step::Chunk(chunk) = &mut step {
                 chunk.keep_only(collections);
             }
-            let turn: Option<Reservation> = scratch.turn_for(inner, &step).await?;
+            let turn: Option<ReadingTurn> = scratch.turn_for(inner, &step).await?;
             scratch = work
                 .run(move || {
                     let _turn = turn;
@@ -100,13 +101,18 @@ impl Scratch {
         &self,
         inner: &LocalRegion,
         step: &Step,
-    ) -> Result<Option<Reservation>, DataError> {
+    ) -> Result<Option<ReadingTurn>, Failure> {
         let (budget, bytes) = (&inner.host().memory, step.encoded_len());
-        if bytes <= SMALL_STEP_BYTES {
+        if bytes <= SMALL_STEP_BYTES || budget.plan().limit_bytes.is_none() {
             return Ok(None);
         }
-        budget.check(Pool::Apply, STEP_COPIES * bytes + self.memory.bytes())?;
-        Ok(Some(budget.reserve_replicated(STEP_COPIES * bytes).await))
+        let fits = budget.check(Pool::Apply, STEP_COPIES * bytes + self.memory.bytes());
+        fits.map_err(DataError::from)?;
+        let turn: Option<ReadingTurn> = inner.raft().group.turn_of(STEP_COPIES * bytes).await;
+        // Failing deletes the folder, whose space the waiting write may need.
+        let detail = "a write is waiting for disk space; free some space, and repeat the restore";
+        turn.map(Some)
+            .ok_or_else(|| Failure::new(Reason::DiskFull, detail))
     }
 
     fn open(folder: Folder, identity: &Identity, memory: Reservation) -> Result<Scratch, Failure> {
