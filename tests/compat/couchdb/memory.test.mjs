@@ -122,7 +122,7 @@ test("idle feeds keep only the memory of their document ids", async (t) => {
   const [ids, closing] = [many(250_000, (n) => `d${n}`), new AbortController()];
   t.after(() => closing.abort());
   // Parsing each list reserves 39 MiB, which needs either the whole pool or the whole overflow.
-  for (const doc_ids of [...many(3, () => ids), JSON.stringify(ids)]) {
+  for (const doc_ids of [JSON.stringify(ids), ...many(3, () => ids)]) {
     const request = { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify({ doc_ids }), signal: closing.signal };
     const response = await fetch(`${url}/_changes?feed=continuous&heartbeat=true&filter=_doc_ids`, request);
     assert.equal(response.status, 200);

@@ -197,12 +197,12 @@ test("the limit that a script's commit names includes the script's arguments", a
   const store = await nodes().finally(() => delete process.env.ATOLL_MEMORY_LIMIT);
   t.after(() => store.stop());
   const redis = await store.client();
-  const script = "for n = 1, 20000, 500 do local words = {} for m = n, n + 499 do table.insert(words, 'k' .. m) table.insert(words, 1) end redis.call('mset', unpack(words)) end";
+  const script = "for n = 1, 27000, 500 do local words = {} for m = n, n + 499 do table.insert(words, 'k' .. m) table.insert(words, 1) end redis.call('mset', unpack(words)) end";
   const needed = async (/** @type {string} */ argument) => {
     const reply = String(await redis("eval", script, 0, argument));
     return Number(reply.match(/needs a node with at least (\d+) MiB/)?.[1] ?? assert.fail(reply));
   };
   const alone = await needed("x");
-  // The request holds five copies of its arguments.
-  assert.ok((await needed("x".repeat(2 << 20))) >= alone + 10);
+  // Limits are named in steps of 64 MiB. Five copies of this argument reach the next step.
+  assert.equal(await needed("x".repeat(2 << 20)), alone + 64);
 });
