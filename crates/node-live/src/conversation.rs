@@ -312,7 +312,8 @@ impl Conversation {
         let (name, is_difference) = (name.as_deref(), matches!(heard, Heard::Difference(_)));
         match heard {
             Heard::StateVector(vector) => {
-                let decoded_bytes: usize = shape::check_state_vector(vector)?;
+                let check = || shape::check_state_vector(vector);
+                let decoded_bytes: usize = text.data.work().run_sized(vector.len(), check)?;
                 self.replies.extend(
                     Box::pin(sync(
                         text,
