@@ -6,7 +6,7 @@ use axum::response::Response;
 use bytes::Bytes;
 use futures_util::stream;
 use http::StatusCode;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use atoll_api::http::{ConflictList, ConflictSearch, LedgerQuery, Reason};
@@ -67,7 +67,7 @@ pub(crate) async fn list_conflicts(http: V1, request: Request) -> Answer {
         conflicts: page.rows,
         next: page.next.map(|(detected, id)| cursor(detected, id)),
     };
-    let mut response = reply::json(StatusCode::OK, &list)?;
+    let mut response = page_response(&http, &list)?;
     reply::saw(&http, &mut response, &vector);
     Ok(response)
 }
@@ -97,9 +97,15 @@ pub(crate) async fn search(http: V1, request: Request) -> Answer {
     found.conflicts = page.rows;
     found.next = page.next.map(|(detected, id)| cursor(detected, id));
     found.restricted = inspect::is_restricted(&http, query.collection.as_deref())?;
-    let mut response = reply::json(StatusCode::OK, &found)?;
+    let mut response = page_response(&http, &found)?;
     reply::saw(&http, &mut response, &vector);
     Ok(response)
+}
+
+/// One row can hold 100 large values. The page's reservation bounds how many pages are serialized at once.
+fn page_response(http: &V1, page: &impl Serialize) -> Answer {
+    let work = http.data().work();
+    work.run_here(|| reply::json(StatusCode::OK, page))
 }
 
 pub(super) fn searched(query: &LedgerQuery) -> Result<ConflictFilter, Refused> {

@@ -1,7 +1,5 @@
 //! Answers: bodies and the headers that go with them.
 
-use std::io;
-
 use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
@@ -15,7 +13,6 @@ use atoll_api::http::{Reason, header, media_type};
 use atoll_core::VersionVector;
 
 use super::{Answer, V1, condition, session};
-use atoll_node_host::surroundings::Work;
 use atoll_node_http::problem::Refused;
 
 pub(crate) const SESSION: HeaderName = HeaderName::from_static(header::SESSION);
@@ -47,33 +44,9 @@ pub(crate) fn with_type(
     response
 }
 
-/// A buffer that fails once writing to it takes long enough to delay other requests.
-struct ShortText(Vec<u8>);
-
-impl ShortText {
-    const BYTES_MAX: usize = 1 << 20;
-}
-
-impl io::Write for ShortText {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if self.0.len() + bytes.len() > ShortText::BYTES_MAX {
-            return Err(io::ErrorKind::FileTooLarge.into());
-        }
-        self.0.write(bytes)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-}
-
 /// A shape as JSON.
 pub(crate) fn json(status: StatusCode, shape: &impl Serialize) -> Answer {
-    let mut short = ShortText(Vec::with_capacity(128));
-    let text: serde_json::Result<Vec<u8>> = serde_json::to_writer(&mut short, shape)
-        .map(|()| short.0)
-        .or_else(|_| Work::Threads.run_here(|| serde_json::to_vec(shape)));
-    match text {
+    match serde_json::to_vec(shape) {
         Ok(text) => Ok(json_text(status, text)),
         Err(error) => {
             tracing::error!(%error, "cannot serialize a response");
@@ -114,30 +87,5 @@ pub(crate) fn saw(http: &V1, response: &mut Response, vector: &VersionVector) {
 pub(crate) fn tag(response: &mut Response, tag: u128) {
     if let Some(tag) = condition::tag_header(tag) {
         response.headers_mut().insert(ETAG, tag);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-    async fn other_tasks_run_while_a_long_response_is_serialized() {
-        /// Can be serialized only while another task runs.
-        struct Awaited;
-        impl Serialize for Awaited {
-            fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-                let (send, sent) = std::sync::mpsc::sync_channel(1);
-                tokio::spawn(async move { send.send(7) });
-                let number = sent.recv_timeout(std::time::Duration::from_secs(30));
-                serializer.serialize_u8(number.unwrap())
-            }
-        }
-        let long = "x".repeat(ShortText::BYTES_MAX);
-        let expected = format!("[\"{long}\",7]");
-        let responding = tokio::spawn(async { json(StatusCode::OK, &(long, Awaited)).ok() });
-        let body = responding.await.unwrap().unwrap().into_body();
-        let body = axum::body::to_bytes(body, usize::MAX).await.unwrap();
-        assert!(body == expected);
     }
 }
