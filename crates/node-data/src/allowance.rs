@@ -217,7 +217,7 @@ mod tests {
                     assert!(limit_bytes < needed_bytes && needed_bytes <= 1024 * MIB);
                     limit_bytes = needed_bytes;
                 }
-                let fits = with_margin(write_mib as usize - 48) + own_mib <= 336;
+                let fits = with_margin((write_mib as usize - 48) * MIB) <= (336 - own_mib) * MIB;
                 assert_eq!(
                     limit_bytes == 512 * MIB,
                     fits,

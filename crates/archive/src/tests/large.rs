@@ -49,7 +49,8 @@ async fn a_full_backup_writes_large_slots_one_at_a_time() {
     let mut writer = shop.writer().await;
     let turns = count_turns(&mut writer.archive);
     writer.catch_up(&shop.round()).await.unwrap();
-    assert_eq!(turns.load(Relaxed), 3);
+    // The backup has each value in its slot and in its log entry.
+    assert_eq!(turns.load(Relaxed), 6);
     assert_eq!(
         shop.restored(&Wanted::All).await.unwrap(),
         digest(&shop.region)
