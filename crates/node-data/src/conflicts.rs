@@ -516,7 +516,7 @@ impl Data {
             lens(&catalog, collection)?;
         }
         let (declared, listed) = (catalog.clone(), wanted.clone());
-        let (Page { mut rows, next }, vector) = self
+        let (Page { mut rows, mut next }, vector) = self
             .long_read(
                 crate::Retains::PAGE,
                 move |_, read| listed.list(read, &declared, bounds.as_deref()),
@@ -524,7 +524,14 @@ impl Data {
             )
             .await?;
         let mut memory: Reservation = self.hold_loaded(rows.iter().map(Row::bytes).sum())?;
-        for row in &mut rows {
+        let memory_max: usize = super::merging::page_memory_max(&memory);
+        for position in 0..rows.len() {
+            if memory.bytes() > memory_max {
+                rows.truncate(position);
+                next = rows.last().map(Row::place);
+                break;
+            }
+            let row: &mut Row = &mut rows[position];
             let bytes: usize = self.ask_function(&catalog, row).await?;
             super::merging::hold_result(&mut memory, bytes.saturating_sub(row.bytes()))?;
         }

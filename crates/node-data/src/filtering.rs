@@ -19,6 +19,7 @@ use atoll_store::lookup::{self, Lookup};
 use atoll_store::query::{self, PageBounds, Slots};
 use atoll_store::scan::Scan;
 
+use super::list::{bounds_up_to, lookup_up_to};
 use super::query_plan::{self, Plan};
 use super::{Data, DataError, lens};
 
@@ -59,19 +60,19 @@ impl Data {
         let plan = self.plan_filter(&collection, source, &filter)?;
         let (catalog, filter) = (self.node().catalog(), Arc::new(filter));
         let (scanning, measuring) = (Arc::clone(&filter), Arc::clone(&filter));
-        let read = move |read: &dyn Read, lens: &Lens<'_>| {
+        let read = move |read: &dyn Read, lens: &Lens<'_>, keys_max: usize| {
             let predicate = |slots: &Slots| may_match(&scanning, lens, slots);
             let scan = Scan::new(&predicate, SCANNED_KEYS_MAX);
             let (keys, next, index) = match &plan {
                 Plan::Keys(bounds) => {
-                    let (keys, next) = scan.page(read, lens, bounds)?;
+                    let (keys, next) = scan.page(read, lens, &bounds_up_to(bounds, keys_max))?;
                     (keys, next.as_ref().map(query_plan::key_token), None)
                 }
                 Plan::Index(index, lookup) => {
                     if !lookup::is_whole(read, index)? {
                         return Ok(Err(Refusal::IndexBuilding.because(index.progress()).into()));
                     }
-                    let found = lookup.scan(read, lens, index, &scan)?;
+                    let found = lookup_up_to(lookup, keys_max).scan(read, lens, index, &scan)?;
                     let next = found.next.map(|row| {
                         if is_lookup {
                             URL_SAFE_NO_PAD.encode(row)

@@ -12,9 +12,24 @@ use atoll_store::query::{PageBounds, Slots};
 use atoll_store::records::index::Index;
 use atoll_store::{StoreError, kinds};
 
+use super::merging::page_memory_max;
 use super::{Data, DataError, lens};
 
 type Keys = Vec<(Key, Slots)>;
+
+pub(super) fn bounds_up_to(bounds: &PageBounds, keys_max: usize) -> PageBounds {
+    PageBounds {
+        limit: bounds.limit.min(keys_max),
+        ..bounds.clone()
+    }
+}
+
+pub(super) fn lookup_up_to(lookup: &Lookup, keys_max: usize) -> Lookup {
+    Lookup {
+        limit: lookup.limit.min(keys_max),
+        ..lookup.clone()
+    }
+}
 
 impl Data {
     /// Reads a page of keys. `show` makes the answer of them, and of the key that the next page begins with.
@@ -71,14 +86,11 @@ impl Data {
         )?;
         bounds.now_ms = now_ms;
         bounds.names_only = !with_values;
-        self.page(
-            collection,
-            bounds.limit,
-            with_values,
-            move |read, lens| kinds::page(read, lens, &bounds).map(Ok),
-            show,
-        )
-        .await
+        let limit: usize = bounds.limit;
+        let read = move |read: &dyn Read, lens: &Lens<'_>, keys_max: usize| {
+            kinds::page(read, lens, &bounds_up_to(&bounds, keys_max)).map(Ok)
+        };
+        self.page(collection, limit, with_values, read, show).await
     }
 
     /// The same in order of a field.
@@ -91,11 +103,11 @@ impl Data {
     ) -> Result<(T, VersionVector), DataError> {
         let index = self.prepare_lookup(&collection, field, &mut lookup)?;
         let (limit, with_values) = (lookup.limit, lookup.bytes_max.is_some());
-        let read = move |read: &dyn Read, lens: &Lens<'_>| {
+        let read = move |read: &dyn Read, lens: &Lens<'_>, keys_max: usize| {
             if !lookup::is_whole(read, &index)? {
                 return Ok(Err(Refusal::IndexBuilding.because(index.progress()).into()));
             }
-            lookup
+            lookup_up_to(&lookup, keys_max)
                 .read(read, lens, &index)
                 .map(|matches| Ok((matches.keys, matches.next)))
         };
@@ -148,21 +160,24 @@ impl Data {
         Ok(index)
     }
 
+    /// `read` gets the most keys that it may return. A page whose merged values are too large is read again with fewer keys.
     pub(super) async fn page<N: Send + 'static, T: Send + 'static>(
         &self,
         collection: CollectionName,
-        limit: usize,
+        mut limit: usize,
         with_values: bool,
-        read: impl Fn(&dyn Read, &Lens<'_>) -> Result<Result<(Keys, N), DataError>, StoreError>
+        read: impl Fn(&dyn Read, &Lens<'_>, usize) -> Result<Result<(Keys, N), DataError>, StoreError>
         + Send
+        + Sync
         + 'static,
         show: impl FnOnce(&Lens<'_>, Keys, N) -> T + Send + 'static,
     ) -> Result<(T, VersionVector), DataError> {
         let catalog = self.node().catalog();
         let view = lens(&catalog, &collection)?;
         let (declared, name) = (Arc::clone(&catalog), collection.clone());
-        let read = move |state: &dyn Read| {
-            lens(&declared, &name).map_or_else(|error| Ok(Err(error)), |lens| read(state, &lens))
+        let read = move |state: &dyn Read, keys_max: usize| match lens(&declared, &name) {
+            Ok(lens) => read(state, &lens, keys_max),
+            Err(error) => Ok(Err(error)),
         };
         let declared = Arc::clone(&catalog);
         let is_replaying = self.is_replaying();
@@ -174,13 +189,24 @@ impl Data {
             Ok(show(&lens(&declared, &collection)?, keys, next))
         };
         if !with_values || view.spec.rules.merge.is_none() {
+            let read = move |state: &dyn Read| read(state, limit);
             return self.read_items(limit, read, |page| show(page?)).await;
         }
-        let ((mut keys, next), vector) = self.read_items(limit, read, |page| page).await?;
-        let mut memory = self.hold_slots(keys.iter().map(|(_, slots)| slots))?;
-        for (key, slots) in &mut keys {
-            Box::pin(self.merge(&view, key, slots, &mut memory)).await?;
+        let read = Arc::new(read);
+        'page: loop {
+            let read = Arc::clone(&read);
+            let read = move |state: &dyn Read| read(state, limit);
+            let ((mut keys, next), vector) = self.read_items(limit, read, |page| page).await?;
+            let mut memory = self.hold_slots(keys.iter().map(|(_, slots)| slots))?;
+            let memory_max: usize = page_memory_max(&memory);
+            for (position, (key, slots)) in keys.iter_mut().enumerate() {
+                if memory.bytes() > memory_max && position < limit {
+                    limit = position;
+                    continue 'page;
+                }
+                Box::pin(self.merge(&view, key, slots, &mut memory)).await?;
+            }
+            return Ok((self.run(|_| show((keys, next))).await?, vector));
         }
-        Ok((self.run(|_| show((keys, next))).await?, vector))
     }
 }

@@ -24,6 +24,9 @@ const PREVIEW_BYTES: usize = 4 << 20;
 /// And how many keys in conflict, each of which may run two functions.
 const PREVIEW_CONFLICTS: usize = 100;
 
+/// A page ends once the results of merge functions have added this much to its stored values.
+const PAGE_RESULT_BYTES: usize = 4 << 20;
+
 /// The merged values that the conditions of one request may add to the Raft log.
 const CONDITION_BYTES_MAX: usize = 4 << 20;
 
@@ -186,7 +189,7 @@ impl Data {
         }
         let mut differences = Vec::new();
         let mut memory: Reservation = self.hold_slots(keys.iter().map(|(_, slots)| slots))?;
-        let memory_max: usize = memory.bytes() + VALUE_COPIES * PREVIEW_BYTES;
+        let memory_max: usize = page_memory_max(&memory);
         for (key, mut before) in keys {
             if memory.bytes() > memory_max {
                 next = Some(key);
@@ -257,4 +260,9 @@ fn grow(memory: &mut Reservation, bytes: usize) -> Result<(), DataError> {
         memory.resize_or_reject(bytes)?;
     }
     Ok(())
+}
+
+/// The size of a page's reservation beyond which the page takes no further key or row. `memory` covers the stored values.
+pub(super) fn page_memory_max(memory: &Reservation) -> usize {
+    memory.bytes() + VALUE_COPIES * PAGE_RESULT_BYTES
 }

@@ -82,6 +82,47 @@ async fn merged_values_count_towards_the_memory_of_a_request() {
     assert!(page["next"].is_string() && page["items"].as_array().unwrap().len() < 10);
 }
 
+#[tokio::test]
+async fn large_merged_values_end_a_page_early() {
+    let spec = r#"type: Document, fields: [{path: /n}], conflicts: {policy: Custom, merge: {source: "const merge = () => 'm'.repeat(9e5)"}}"#;
+    let store = Store::start(&manifest(&[("c", spec)])).await;
+    let keys = || (10..24).map(|n| format!("k{n}"));
+    let documents = keys().map(|key| (key, json!({"n": 1})));
+    store.fill("eu", "c", documents).await;
+    store.play("settle\ncut us").await;
+    for region in ["eu", "us"] {
+        let documents = keys().map(|key| (key, json!({"n": 1, "text": region})));
+        store.fill(region, "c", documents).await;
+    }
+    store.play("heal").await;
+    for query in [
+        "values=true",
+        "values=true&field=/n&equals=1",
+        r#"values=true&filter={"n":1}"#,
+        r#"values=true&filter={"other":{"$exists":false}}"#,
+    ] {
+        for reverse in [false, true] {
+            let request = format!("eu GET c/keys?{query}&reverse={reverse}");
+            let page = store.ok(&request).await;
+            assert_eq!(page["items"].as_array().unwrap().len(), 5, "{request}");
+            let mut expected = Vec::from_iter(keys().map(Value::from));
+            if reverse {
+                expected.reverse();
+            }
+            let items = store.all(&request).await;
+            let found = Vec::from_iter(items.iter().map(|item| item["key"].clone()));
+            assert_eq!(found, expected, "{request}");
+        }
+    }
+    let request = "eu GET /v1/conflicts?collection=c";
+    assert!(store.ok(request).await["next"].is_string());
+    let rows = store.all(request).await;
+    let texts = rows.iter().filter(|row| row["field"] == "/text");
+    let mut found = Vec::from_iter(texts.map(|row| row["key"].as_str().unwrap()));
+    found.sort_unstable();
+    assert_eq!(found, Vec::from_iter(keys()));
+}
+
 const FAILURES: [(&str, &str); 6] = [
     ("for (;;) {}", "steps"),
     ("'x'.repeat(1e9)", "memory"),
