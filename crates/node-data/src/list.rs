@@ -164,7 +164,7 @@ impl Data {
     pub(super) async fn page<N: Send + 'static, T: Send + 'static>(
         &self,
         collection: CollectionName,
-        mut limit: usize,
+        limit: usize,
         with_values: bool,
         read: impl Fn(&dyn Read, &Lens<'_>, usize) -> Result<Result<(Keys, N), DataError>, StoreError>
         + Send
@@ -192,16 +192,16 @@ impl Data {
             let read = move |state: &dyn Read| read(state, limit);
             return self.read_items(limit, read, |page| show(page?)).await;
         }
-        let read = Arc::new(read);
+        let (read, mut keys_max) = (Arc::new(read), limit);
         'page: loop {
             let read = Arc::clone(&read);
-            let read = move |state: &dyn Read| read(state, limit);
+            let read = move |state: &dyn Read| read(state, keys_max);
             let ((mut keys, next), vector) = self.read_items(limit, read, |page| page).await?;
             let mut memory = self.hold_slots(keys.iter().map(|(_, slots)| slots))?;
             let memory_max: usize = page_memory_max(&memory);
             for (position, (key, slots)) in keys.iter_mut().enumerate() {
-                if memory.bytes() > memory_max && position < limit {
-                    limit = position;
+                if memory.bytes() > memory_max && position < keys_max {
+                    keys_max = position;
                     continue 'page;
                 }
                 Box::pin(self.merge(&view, key, slots, &mut memory)).await?;
