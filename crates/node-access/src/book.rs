@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use bytes::Bytes;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 
 use atoll_api::access::{
     AccessStatus, Identity, IssuerDefinition, StoredIssuer, Token, User, UserList, UserSpec,
@@ -380,6 +380,15 @@ impl Book {
         stored.keys = self.trusted(name).map_or(0, |one| one.keys.len());
         stored.issuer = self.agreed::<IssuerRecord>(&key).and_then(|one| one.issuer);
         Some(stored)
+    }
+
+    /// Skips the definitions, whose key sets can take long to parse.
+    pub fn issuer_count(&self) -> usize {
+        let exists = |name: &&str| {
+            let records = self.versions::<IssuerRecord<IgnoredAny>>(&format!("{ISSUERS}{name}"));
+            records.iter().flatten().any(|one| one.issuer.is_some())
+        };
+        self.names(ISSUERS, "").filter(exists).count()
     }
 
     /// Parses one issuer at a time.

@@ -367,7 +367,7 @@ impl Book {
             jwt::keys(given).map_err(|why| invalid(format!("jwks: {why}")))?;
         }
         let was: Option<Option<String>> = self.issuer(name).map(|one| one.managed_by);
-        if was.is_none() && self.issuers().count() >= ISSUERS_MAX {
+        if was.is_none() && self.issuer_count() >= ISSUERS_MAX {
             return Err(NoAccess::new(
                 Reason::TooLarge,
                 format!("the store has reached its limit of {ISSUERS_MAX} issuers"),
@@ -387,7 +387,7 @@ impl Book {
         }
         Ok(vec![Edit::put(
             key,
-            &IssuerRecord {
+            &IssuerRecord::<IssuerDefinition> {
                 issuer: None,
                 managed_by: None,
             },

@@ -1,6 +1,5 @@
 //! One client: its commands are answered in order.
 
-use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 
@@ -27,8 +26,6 @@ use crate::{Redis, about, info, telemetry};
 /// Of a pipeline, so many commands are one entry; and so many bytes, which the last one may go beyond.
 const GROUP_MAX: usize = 256;
 const GROUP_BYTES: usize = 1 << 20;
-/// With more arguments, one step of a command or transaction can take long enough to delay other clients.
-const SHORT_GROUP_WORDS: usize = 16_384;
 
 pub(crate) struct Connection {
     pub(crate) client: Client,
@@ -89,14 +86,9 @@ impl Connection {
             let has_more = self.parse(&mut group);
             self.socket.release_consumed();
             if !group.is_empty() {
-                let is_short = self.group_words + self.transaction.words <= SHORT_GROUP_WORDS;
+                let words: usize = self.group_words + self.transaction.words;
                 let work = self.client.data.work();
-                let mut answering = Box::pin(self.answer_all(group));
-                poll_fn(|context| match is_short {
-                    true => answering.as_mut().poll(context),
-                    false => work.run_here(|| answering.as_mut().poll(context)),
-                })
-                .await?;
+                crate::run_steps(work, words, Box::pin(self.answer_all(group))).await?;
             }
             (self.group_bytes, self.group_words) = (0, 0);
             if let Err(error) = self.reserve(0) {

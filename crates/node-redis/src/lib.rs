@@ -46,9 +46,11 @@ mod subscribing;
 mod telemetry;
 mod transaction;
 
+use std::future::poll_fn;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
@@ -59,7 +61,7 @@ use atoll_api::node_config::RedisConfig;
 use atoll_core::types::mixed::Scope;
 use atoll_node_access::Door;
 use atoll_node_data::Data;
-use atoll_node_host::surroundings::Listener;
+use atoll_node_host::surroundings::{Listener, Work};
 
 use self::connection::Connection;
 pub use self::lua::PROGRAM;
@@ -187,6 +189,16 @@ impl Redis {
                 }));
         }
     }
+}
+
+/// Awaits commands that have `words` arguments. With very many, one step can take long enough to delay other clients.
+async fn run_steps<F: Future + Unpin>(work: Work, words: usize, mut commands: F) -> F::Output {
+    const SHORT_WORDS: usize = 16_384;
+    poll_fn(|context| match words <= SHORT_WORDS {
+        true => commands.poll_unpin(context),
+        false => work.run_here(|| commands.poll_unpin(context)),
+    })
+    .await
 }
 
 fn locked<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {

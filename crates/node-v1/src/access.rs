@@ -249,10 +249,10 @@ pub(super) async fn replace_cookie_keys(http: V1, request: Request) -> Answer {
 
 pub(super) async fn list_issuers(http: V1, request: Request) -> Answer {
     query::none(request.uri())?;
-    let issuers: Result<Vec<Box<RawValue>>, _> = (http.data())
-        .issuers(|one| to_raw_value(&readable(one, &request)))?
-        .into_iter()
-        .collect();
+    let _turn = http.0.listing_issuers.acquire().await;
+    let data = http.data();
+    let list = || data.issuers(|one| to_raw_value(&readable(one, &request)));
+    let issuers: Result<Vec<Box<RawValue>>, _> = data.work().run_here(list)?.into_iter().collect();
     let issuers = issuers.map_err(|error| Refused::new(Reason::Internal, error.to_string()))?;
     reply::json(StatusCode::OK, &BTreeMap::from([("issuers", issuers)]))
 }

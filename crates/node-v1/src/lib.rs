@@ -91,6 +91,8 @@ struct Shared {
     comparing: Semaphore,
     /// One permit. Advice holds a page of the ledger between its reads.
     advising: Semaphore,
+    /// One permit. Listing the issuers parses every key set.
+    listing_issuers: Semaphore,
     /// A request holds several copies of a conflict's values between its reads, so few requests may have large ones.
     large_conflicts: Arc<Semaphore>,
     documents: CouchDocuments,
@@ -108,6 +110,7 @@ impl V1 {
                 declaring,
                 comparing: Semaphore::new(1),
                 advising: Semaphore::new(1),
+                listing_issuers: Semaphore::new(1),
                 large_conflicts: Arc::new(Semaphore::new(settle::TURNS as usize)),
                 documents,
                 partitions: partitions::Isolated::default(),

@@ -41,7 +41,7 @@ impl Data {
     pub fn access_state(&self) -> Result<AccessState, DataError> {
         let mut state = AccessState::default();
         self.read_users(|book| {
-            (state.users, state.issuers) = (book.user_count(), book.issuers().count());
+            (state.users, state.issuers) = (book.user_count(), book.issuer_count());
         })?;
         let status = self.access().status();
         (state.closed, state.closed_by_config) = (status.closed, status.closed_by_config);

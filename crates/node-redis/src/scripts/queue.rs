@@ -4,6 +4,7 @@
 //! waiting request.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::pin::pin;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
@@ -17,7 +18,7 @@ use atoll_node_data::{Data, DataError};
 use super::execution::{Executed, Finished, Progress, Request};
 use super::may_write;
 use crate::pipeline::may_spare_some;
-use crate::{Redis, locked, memory};
+use crate::{Redis, locked, memory, run_steps};
 
 /// Limits on the calls of a group, and on their arguments. The last request can exceed both.
 const GROUP_MAX: usize = 128;
@@ -189,7 +190,11 @@ async fn drain(redis: Arc<Redis>, context: Context, number: u64) {
         // Connections with unread commands join this group.
         tokio::task::yield_now().await;
         let group = queues.next_group(&context, number);
-        let results = run_group(&group).await;
+        let words: usize = (group.iter())
+            .flat_map(|one| &one.request.batch.calls)
+            .map(|call| call.arguments.len())
+            .sum();
+        let results = run_steps(redis.data.work(), words, pin!(run_group(&group))).await;
         // Precedes the responses, so that a request that returns with another key does not find its old queue.
         is_removed = queues.remove_if_empty(&context, number);
         for (waiting, result) in group.into_iter().zip(results) {
