@@ -5,6 +5,7 @@ import http.client
 import json
 import re
 import socket
+import threading
 import time
 from collections.abc import Callable, Container
 
@@ -15,6 +16,8 @@ TIMEOUT_SECONDS = 900
 BYTES = "application/octet-stream"
 # The sockets of the HTTP requests in progress, oldest first. Larger uploads are left out, because the node limits their wait.
 WAITING: list[socket.socket] = []
+RETRIES_MAX = 75
+LAST_RESPONSE = threading.local()
 
 
 def hang_up() -> None:
@@ -54,6 +57,29 @@ def web(method: str, path: str, body: object = None, media: str = "application/j
         if response.status < 400 or response.status in also:
             return True
         assert response.status in (429, 503), f"{method} {path[:80]}: {response.status} {start!r}"
+        LAST_RESPONSE.is_retryable = True
+        return False
+
+    return send
+
+
+def retrying(request: Request) -> Request:
+    """For a request near a node's limit, which memory left by earlier requests can keep out for a minute. One client retries."""
+    turn = threading.Lock()
+
+    def send(node: Node) -> bool:
+        with contextlib.ExitStack() as held:
+            for retries in range(RETRIES_MAX + 1):
+                LAST_RESPONSE.is_retryable = False
+                if request(node):
+                    return True
+                if not LAST_RESPONSE.is_retryable:
+                    break
+                if retries == 0:
+                    if not turn.acquire(blocking=False):
+                        break
+                    held.callback(turn.release)
+                time.sleep(1)
         return False
 
     return send
@@ -94,6 +120,7 @@ def redis(*commands: list[object], also: bytes | None = None, final: bytes | Non
                     if final and final in error[1]:
                         return True
                     assert error[1].startswith((b"TRYAGAIN", b"BUSY", b"LOADING")) or (also and also in error[1]), f"{commands[0][0]}: {error[1]!r}"
+                    LAST_RESPONSE.is_retryable = not (also and also in error[1])
                     return False
                 if recent.endswith(b"+PONG\r\n"):
                     return True
