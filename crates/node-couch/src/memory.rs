@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use atoll_node_data::memory::{MemoryBudget, Pool, Reservation, WAIT};
+use atoll_node_data::memory::{GrowingList, MemoryBudget, Pool, Reservation, WAIT};
 use atoll_node_data::{Data, DataError, Database};
 use atoll_node_http::depth;
 use atoll_store::revisions::Reader;
@@ -106,6 +106,11 @@ impl Growing {
         }
     }
 
+    /// For items that the request can discard, so that it learns its exact size.
+    pub(super) fn list<T>(&mut self) -> GrowingList<'_, T> {
+        GrowingList::new(&mut self.held, self.other_bytes)
+    }
+
     /// A buffer is copied when it grows, and the allocator keeps its earlier copies for a while.
     pub(super) fn add_to_buffer(&mut self, bytes: usize) -> Result<(), DataError> {
         self.add(4 * bytes)
@@ -118,7 +123,7 @@ impl Growing {
     }
 
     pub(super) fn add(&mut self, bytes: usize) -> Result<(), DataError> {
-        self.bytes += bytes;
+        self.bytes = self.bytes.max(self.held.bytes()) + bytes;
         let counted = self.bytes.saturating_sub(UNCOUNTED_BYTES);
         if counted > self.held.bytes() {
             let total: usize = counted + self.other_bytes;

@@ -19,7 +19,7 @@ use super::memory::Growing;
 use super::validate::validate;
 use super::{Result, attachments, json, multipart, out};
 use atoll_node_data::Batch;
-use atoll_node_data::memory::Reservation;
+use atoll_node_data::memory::{GrowingList, Reservation};
 use atoll_node_data::{DataError, Database};
 
 /// What a document of a bulk request takes beside its JSON, until its row of the response is written.
@@ -177,22 +177,27 @@ pub(super) async fn bulk(call: Call, body: Body) -> Result<Response> {
             }
             Ok(())
         })?;
-        let (mut parsed, mut refused) = (Vec::new(), Vec::new());
+        let mut items: GrowingList<'_, Result<Incoming, Row>> = held.list();
         // The reservation of the body covers this much.
         let mut covered_bytes = 2 * text.len();
         for text in json::elements(documents, "`docs` parameter")? {
             let mut bytes: usize = DOCUMENT_BYTES;
-            match Incoming::parse(text, None, None, is_replicated) {
+            let item = match Incoming::parse(text, None, None, is_replicated) {
                 Ok(document) => {
                     bytes += document.metadata_bytes();
-                    parsed.push(document);
+                    Ok(document)
                 }
-                Err(error) if is_replicated => refused.push(Row::of_unread(text, error)?),
+                Err(error) if is_replicated => Err(Row::of_unread(text, error)?),
                 Err(error) => return Err(error),
-            }
-            held.add(bytes.saturating_sub(covered_bytes))?;
+            };
+            let pushed = items.push(item, bytes.saturating_sub(covered_bytes));
+            pushed.map_err(DataError::from)?;
             covered_bytes = covered_bytes.saturating_sub(bytes);
         }
+        let (items, mut refused) = (items.finish().map_err(DataError::from)?, Vec::new());
+        let parsed: Vec<Incoming> = (items.into_iter())
+            .filter_map(|item| item.map_err(|row| refused.push(row)).ok())
+            .collect();
         Ok((parsed, refused, held))
     };
     let (documents, refused, mut held) = call.parse_bytes(body, parse).await?;

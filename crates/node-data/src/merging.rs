@@ -5,7 +5,7 @@ use atoll_core::merge::Merged;
 use atoll_core::permission::Verb;
 use atoll_core::selector::MergedField;
 use atoll_core::state::SlotName;
-use atoll_node_host::memory::{Pool, Reservation, WRITE_COPIES};
+use atoll_node_host::memory::{GrowingList, MemoryError, Pool, Reservation, WRITE_COPIES};
 use atoll_store::command::Request;
 use atoll_store::engine::Read;
 use atoll_store::kinds;
@@ -15,7 +15,7 @@ use atoll_core::view::{self, Lens};
 use atoll_core::{CollectionSpec, Key, UpdateDelete, merge, types};
 use atoll_store::query::{self, PageBounds, Slots};
 
-use super::metered::{STEP_BYTES, VALUE_COPIES};
+use super::metered::VALUE_COPIES;
 use super::{Data, DataError, lens};
 
 /// What one page of a preview looks at.
@@ -54,20 +54,36 @@ impl Data {
         slots: &mut Slots,
         memory: &mut Reservation,
     ) -> Result<Option<String>, DataError> {
-        let (Some(_), mut failure) = (&lens.spec.rules.merge, None) else {
-            return Ok(None);
-        };
-        for contest in merge::contests(lens, slots) {
-            let at = SlotName::root(&lens.spec.name, key).at(slots[contest.slot].0.clone());
-            match self.merge_slot(lens, &at, contest.plan.as_ref()).await? {
-                Ok(Some(merged)) => {
-                    let stored_bytes: usize = slots[contest.slot].1.value_bytes();
-                    hold_result(memory, merged.data.len().saturating_sub(stored_bytes))?;
-                    contest.settle(slots, &merged);
-                }
-                Ok(None) => {}
-                Err(why) => failure = failure.or(Some(why)),
+        self.merge_keys(&mut [(*lens, key, slots)], memory).await
+    }
+
+    /// [`Data::merge`] for several keys that are held together.
+    pub(crate) async fn merge_keys(
+        &self,
+        keys: &mut [(Lens<'_>, &Key, &mut Slots)],
+        memory: &mut Reservation,
+    ) -> Result<Option<String>, DataError> {
+        let (mut results, mut failure) = (GrowingList::new(memory, 0), None);
+        for (position, (lens, key, slots)) in keys.iter().enumerate() {
+            if lens.spec.rules.merge.is_none() {
+                continue;
             }
+            for mut contest in merge::contests(lens, slots) {
+                let (path, slot) = &slots[contest.slot];
+                let at = SlotName::root(&lens.spec.name, key).at(path.clone());
+                let plan: Option<merge::Plan> = contest.plan.take();
+                match beside(&mut results, || self.merge_slot(lens, &at, plan.as_ref())).await? {
+                    Ok(Some(merged)) => {
+                        let added: usize = merged.data.len().saturating_sub(slot.value_bytes());
+                        results.push((position, contest, merged), VALUE_COPIES * added)?;
+                    }
+                    Ok(None) => {}
+                    Err(why) => failure = failure.or(Some(why)),
+                }
+            }
+        }
+        for (position, contest, merged) in results.finish()? {
+            contest.settle(keys[position].2, &merged);
         }
         Ok(failure)
     }
@@ -86,8 +102,9 @@ impl Data {
         request: &Request,
         held_bytes: usize,
     ) -> Result<(Vec<Merged>, Reservation), DataError> {
-        let (catalog, mut all) = (self.node().catalog(), Vec::new());
+        let catalog = self.node().catalog();
         let (mut memory, mut bytes) = (self.memory().empty(Pool::Clients), 0_usize);
+        let mut all: GrowingList<'_, Merged> = GrowingList::new(&mut memory, held_bytes);
         for (place, intent) in request.intents.iter().enumerate() {
             let writes = !matches!(intent.action, Action::Delete | Action::Check);
             let lens = catalog.lens(&intent.collection);
@@ -95,10 +112,13 @@ impl Data {
                 continue;
             };
             let root = SlotName::root(&intent.collection, &intent.key);
-            let name = root.clone();
-            let read = move |read: &dyn Read| query::slots(read, &name.collection, &name.key);
-            let (slots, applied) = self.read_items(1, read, Ok).await?;
-            let loaded: Reservation = self.hold_slots([&slots])?;
+            let load = || async {
+                let name = root.clone();
+                let read = move |read: &dyn Read| query::slots(read, &name.collection, &name.key);
+                let (slots, applied) = self.read_items(1, read, Ok).await?;
+                Ok((self.hold_slots([&slots])?, slots, applied))
+            };
+            let (loaded, slots, applied) = beside(&mut all, load).await?;
             for (path, slot) in slots.iter().filter(|(path, _)| !lens.spec.indexes(path)) {
                 let Some(seen) = merge::seen(slot, intent.context.as_ref().unwrap_or(&applied))
                 else {
@@ -106,7 +126,9 @@ impl Data {
                 };
                 let at = root.at(path.clone());
                 let merged = match seen.plan.as_ref().filter(|plan| plan.versions.len() > 1) {
-                    Some(plan) => self.merge_slot(&lens, &at, Some(plan)).await?,
+                    Some(plan) => {
+                        beside(&mut all, || self.merge_slot(&lens, &at, Some(plan))).await?
+                    }
                     None => Ok(None),
                 };
                 let mut one = Merged {
@@ -124,13 +146,13 @@ impl Data {
                 }
                 let needed: usize = MERGED_COPIES * bytes;
                 (self.memory()).check(Pool::Clients, held_bytes + loaded.bytes() + needed)?;
-                grow(&mut memory, needed)?;
                 // A slice would keep the whole record in memory.
                 one.value.data = Bytes::copy_from_slice(&one.value.data);
-                all.push(one);
+                let item_bytes: usize = MERGED_COPIES * one.size();
+                all.push(one, item_bytes)?;
             }
         }
-        Ok((all, memory))
+        Ok((all.finish()?, memory))
     }
 
     /// Gives selector conditions the merged values that a reader would see.
@@ -247,18 +269,26 @@ impl Data {
     }
 }
 
-/// Adds `bytes` of a function's result, and their rendered forms, to a read's reservation.
-pub(super) fn hold_result(memory: &mut Reservation, bytes: usize) -> Result<(), DataError> {
-    grow(memory, memory.bytes() + VALUE_COPIES * bytes)
+/// Runs a step that builds an item of `list`. If the list itself leaves too little memory, discards the list and repeats the step.
+async fn beside<T, R, F: Future<Output = Result<R, DataError>>>(
+    list: &mut GrowingList<'_, T>,
+    step: impl Fn() -> F,
+) -> Result<R, DataError> {
+    loop {
+        match step().await {
+            // A list is discarded at most once.
+            Err(DataError::Memory(MemoryError::Busy) | DataError::FunctionsBusy)
+                if list.discard() => {}
+            result => return result,
+        }
+    }
 }
 
-/// A small request succeeds even if slow clients have filled the pool.
-fn grow(memory: &mut Reservation, bytes: usize) -> Result<(), DataError> {
-    if bytes <= STEP_BYTES {
-        memory.recharge(bytes);
-    } else {
-        memory.resize_or_reject(bytes)?;
-    }
+/// Adds `bytes` of a function's result, and their rendered forms, to a read's reservation.
+pub(super) fn hold_result(memory: &mut Reservation, bytes: usize) -> Result<(), DataError> {
+    let mut results: GrowingList<'_, ()> = GrowingList::new(memory, 0);
+    results.push((), VALUE_COPIES * bytes)?;
+    results.finish()?;
     Ok(())
 }
 

@@ -215,9 +215,11 @@ impl Data {
             .read_all(Arc::clone(&catalog), keys.clone(), bytes_max, true, stored)
             .await?;
         let mut memory = self.hold_slots(&all)?;
+        let mut loaded = Vec::with_capacity(keys.len());
         for ((collection, key), slots) in keys.iter().zip(&mut all) {
-            Box::pin(self.merge(&lens(&catalog, collection)?, key, slots, &mut memory)).await?;
+            loaded.push((lens(&catalog, collection)?, key, slots));
         }
+        Box::pin(self.merge_keys(&mut loaded, &mut memory)).await?;
         let items = self.run(move |_| {
             keys.iter()
                 .zip(&all)

@@ -14,6 +14,7 @@
 mod allowance;
 mod backlog;
 mod excess;
+mod growing_list;
 mod plan;
 mod read_turn;
 mod reclaiming;
@@ -33,6 +34,7 @@ pub use self::allowance::{AwaitingVotes, Committed, shared_bytes, with_margin, w
 pub use self::backlog::Backlog;
 use self::excess::Excess;
 pub use self::excess::Probe;
+pub use self::growing_list::GrowingList;
 pub use self::plan::{Plan, Pool, STANDARD_BYTES};
 pub use self::read_turn::ReadTurn;
 pub use self::reclaiming::Reclaimable;

@@ -109,11 +109,11 @@ impl Group {
         }
         let (mut values, _) = data.read_items(items, read, Ok).await?;
         let mut memory = data.hold_slots(&values.slots)?;
+        let mut loaded = Vec::new();
         for (line, slots) in self.lines.iter().zip(&mut values.slots) {
-            if let Some((lens, key)) = self.key_to_read(line) {
-                Box::pin(data.merge(&lens, key, slots, &mut memory)).await?;
-            }
+            loaded.extend(self.key_to_read(line).map(|(lens, key)| (lens, key, slots)));
         }
+        Box::pin(data.merge_keys(&mut loaded, &mut memory)).await?;
         data.run(move |_| self.write(values)).await
     }
 

@@ -2,6 +2,8 @@
 
 use std::cell::Cell;
 use std::fs;
+use std::io::Write as _;
+use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
@@ -80,6 +82,21 @@ async fn merged_values_count_towards_the_memory_of_a_request() {
     let policy = r#"eu POST c/preview {"conflicts": {"policy": "LastWriterWins"}}"#;
     let page = store.ok(policy).await;
     assert!(page["next"].is_string() && page["items"].as_array().unwrap().len() < 10);
+
+    // Beside a stalled upload, the free memory ends before the node's limit.
+    let server = &store.servers()["eu"];
+    let mut upload = TcpStream::connect(server.trim_start_matches("http://")).unwrap();
+    let head = "POST /v1/batch HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json\r\ncontent-length: 8000001";
+    let unfinished = format!("{head}\r\n\r\n{}", " ".repeat(8_000_000));
+    upload.write_all(unfinished.as_bytes()).unwrap();
+    store
+        .play(&format!(
+            "eu POST /v1/read {} => 413 needs a node
+            eu POST /v1/batch {} => 413 needs a node",
+            read(40),
+            batch(40)
+        ))
+        .await;
 }
 
 #[tokio::test]
