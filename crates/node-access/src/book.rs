@@ -6,14 +6,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use bytes::Bytes;
-use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::de::DeserializeOwned;
 
 use atoll_api::access::{
     AccessStatus, Identity, IssuerDefinition, StoredIssuer, Token, User, UserList, UserSpec,
 };
 use atoll_api::manifest::Moment;
 
-use crate::jwt::{self, Jwk};
+use crate::issuer_summary::IssuerSummary;
+use crate::jwt::Jwk;
 use crate::local_keys::LocalKeys;
 use crate::records::{
     Edit, ISSUERS, IssuerRecord, KEYS, KeysRecord, LogPosition, PASSWORDS, PasswordRecord, REVOKED,
@@ -41,6 +42,8 @@ pub struct Book {
     /// `ROLE\0USER` for the roles of all versions of all users.
     heirs: BTreeSet<Box<str>>,
     /// By issuer name.
+    issuers: BTreeMap<Box<str>, IssuerSummary>,
+    /// By issuer name.
     pub(crate) local_keys: BTreeMap<String, LocalKeys>,
     /// Logouts that this node knows of, but that may not be stored yet. By owner.
     pub(crate) pending_logouts: BTreeMap<String, crate::SessionList>,
@@ -58,7 +61,7 @@ pub(crate) struct Account {
 /// An issuer whose versions agree.
 pub struct Trusted {
     pub name: String,
-    /// Its inline key set, if any, is null.
+    /// Its inline key set, if any, is null, and its scopes are empty.
     pub issuer: IssuerDefinition,
     pub keys: Vec<Jwk>,
 }
@@ -88,6 +91,12 @@ impl Book {
         }
         self.bytes += self.record_bytes(key);
         self.index(key, true);
+        if let Some(name) = key.strip_prefix(ISSUERS) {
+            match IssuerSummary::of(self.versions(key)) {
+                Some(summary) => self.issuers.insert(name.into(), summary),
+                None => self.issuers.remove(name),
+            };
+        }
     }
 
     fn record_bytes(&self, key: &str) -> usize {
@@ -326,17 +335,13 @@ impl Book {
     }
 
     pub fn trusted(&self, name: &str) -> Option<Trusted> {
-        let issuer = self
-            .agreed::<IssuerRecord>(&format!("{ISSUERS}{name}"))?
-            .issuer?;
-        let keys = match &issuer.jwks {
-            Some(given) => jwt::keys(given).unwrap_or_default(),
-            None => self.current_keys(name, source(&issuer)),
-        };
+        let summary: &IssuerSummary = self.issuers.get(name).filter(|one| one.is_agreed)?;
+        let issuer: IssuerDefinition = summary.versions.first()?.clone();
+        let keys: Option<Vec<Jwk>> = summary.inline_keys.clone();
         Some(Trusted {
             name: name.to_owned(),
-            issuer: without_key_set(issuer),
-            keys,
+            keys: keys.unwrap_or_else(|| self.current_keys(name, source(&issuer))),
+            issuer,
         })
     }
 
@@ -354,14 +359,9 @@ impl Book {
         common.unwrap_or_default()
     }
 
-    /// The concurrent definitions of an issuer, without removals. Their inline key sets are null.
-    pub(crate) fn issuer_versions(&self, name: &str) -> Vec<IssuerDefinition> {
-        let records = self.versions::<IssuerRecord>(&format!("{ISSUERS}{name}"));
-        records
-            .into_iter()
-            .filter_map(|record| record?.issuer)
-            .map(without_key_set)
-            .collect()
+    /// See [`IssuerSummary::versions`].
+    pub(crate) fn issuer_versions(&self, name: &str) -> &[IssuerDefinition] {
+        self.issuers.get(name).map_or(&[], |one| &one.versions)
     }
 
     pub fn all_trusted(&self) -> Vec<Trusted> {
@@ -382,25 +382,14 @@ impl Book {
         Some(stored)
     }
 
-    /// Skips the definitions, whose key sets can take long to parse.
     pub fn issuer_count(&self) -> usize {
-        let exists = |name: &&str| {
-            let records = self.versions::<IssuerRecord<IgnoredAny>>(&format!("{ISSUERS}{name}"));
-            records.iter().flatten().any(|one| one.issuer.is_some())
-        };
-        self.names(ISSUERS, "").filter(exists).count()
+        self.issuers.len()
     }
 
     /// Parses one issuer at a time.
     pub fn issuers(&self) -> impl Iterator<Item = StoredIssuer> {
         self.names(ISSUERS, "").filter_map(|name| self.issuer(name))
     }
-}
-
-/// A parsed key set can take 90 times its size, so lists of issuers omit it.
-fn without_key_set(mut issuer: IssuerDefinition) -> IssuerDefinition {
-    issuer.jwks = issuer.jwks.map(|_| serde_json::Value::Null);
-    issuer
 }
 
 /// The values of the rows `KEY\0VALUE`.

@@ -387,7 +387,7 @@ impl Book {
         }
         Ok(vec![Edit::put(
             key,
-            &IssuerRecord::<IssuerDefinition> {
+            &IssuerRecord {
                 issuer: None,
                 managed_by: None,
             },

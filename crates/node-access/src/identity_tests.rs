@@ -125,6 +125,32 @@ fn lists_of_issuers_hold_no_parsed_key_sets() {
 }
 
 #[test]
+fn an_issuer_is_trusted_only_while_its_versions_agree() {
+    let record = |audience: &str| {
+        let issuer =
+            json!({"url": "https://a.example", "audience": audience, "jwks": key_set(&[1])});
+        Some(json!({"issuer": issuer}).to_string().into())
+    };
+    let removal = || Some(r#"{"issuer":null}"#.into());
+    let mut book = Book::default();
+    for (versions, definitions, is_trusted) in [
+        (vec![record("x")], 1, true),
+        (vec![record("x"), record("y")], 2, false),
+        (vec![record("y"), record("y")], 2, true),
+        (vec![removal(), record("y")], 1, false),
+        (vec![record("y"), None], 1, false),
+        (vec![removal()], 0, false),
+        (vec![record("x")], 1, true),
+        (vec![], 0, false),
+    ] {
+        book.set(&format!("{}a", crate::records::ISSUERS), &versions);
+        assert_eq!(book.issuer_versions("a").len(), definitions);
+        assert_eq!(book.issuer_count(), definitions.min(1));
+        assert_eq!(book.all_trusted().len(), usize::from(is_trusted));
+    }
+}
+
+#[test]
 fn only_an_edit_that_adds_bytes_grows_the_records() {
     let mut book = Book::default();
     let edit = |name: &str, bytes: usize| {

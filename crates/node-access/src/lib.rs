@@ -2,7 +2,7 @@
 //!
 //! | files | do |
 //! |---|---|
-//! | [`records`], [`book`], [`edits`] | users as they are stored, kept in memory and changed |
+//! | [`records`], [`book`], [`issuer_summary`], [`edits`] | users as they are stored, kept in memory and changed |
 //! | [`sign_in`], [`jwt`], [`passwords`], [`known`], [`issuers`] | verify what is shown, which gives an [`actor`] |
 //! | [`standing`], [`access`] | what an actor may do |
 //! | [`claims`], [`explain`], [`local_keys`] | match JWTs to users, and track signing keys |
@@ -38,6 +38,7 @@ mod edits;
 mod explain;
 #[cfg(test)]
 mod identity_tests;
+mod issuer_summary;
 mod issuers;
 mod jwt;
 mod key_space;

@@ -175,7 +175,7 @@ impl<'a> Declarations<'a> {
     fn of(book: &'a Book) -> Declarations<'a> {
         let issuers = book
             .names(ISSUERS, "")
-            .filter_map(|name| Some((name.to_owned(), book.issuer_versions(name).pop()?)));
+            .filter_map(|name| Some((name.to_owned(), book.issuer_versions(name).last()?.clone())));
         Declarations {
             book,
             issuers: issuers.collect(),

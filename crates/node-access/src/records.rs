@@ -114,9 +114,9 @@ pub(crate) struct TokenRecord {
 
 #[derive(PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct IssuerRecord<T = IssuerDefinition> {
+pub(crate) struct IssuerRecord {
     /// `None`: removed.
-    pub(crate) issuer: Option<T>,
+    pub(crate) issuer: Option<IssuerDefinition>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) managed_by: Option<String>,
 }

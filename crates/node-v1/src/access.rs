@@ -10,7 +10,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Map, Value};
 
-use atoll_api::access::{AccessChange, ExplainRequest, RECORD_BYTES_MAX, StoredIssuer, UserSpec};
+use atoll_api::access::{
+    AccessChange, Administration, ExplainRequest, RECORD_BYTES_MAX, StoredIssuer, UserSpec,
+};
 use atoll_api::compat::{Document, Release};
 use atoll_api::http::Reason;
 use atoll_node_data::{Receipt, UserChange};
@@ -249,8 +251,9 @@ pub(super) async fn replace_cookie_keys(http: V1, request: Request) -> Answer {
 
 pub(super) async fn list_issuers(http: V1, request: Request) -> Answer {
     query::none(request.uri())?;
-    let _turn = http.0.listing_issuers.acquire().await;
     let data = http.data();
+    data.check_administers(Administration::Grant)?;
+    let _turn = http.0.listing_issuers.acquire().await;
     let list = || data.issuers(|one| to_raw_value(&readable(one, &request)));
     let issuers: Result<Vec<Box<RawValue>>, _> = data.work().run_here(list)?.into_iter().collect();
     let issuers = issuers.map_err(|error| Refused::new(Reason::Internal, error.to_string()))?;

@@ -48,8 +48,13 @@ impl Access {
     }
 
     pub async fn start_sso(&self, request: &SsoRequest) -> Result<SsoAttempt, NoAccess> {
-        let (issuer, client) = self.sso_settings(&request.issuer, &request.redirect_uri)?;
+        let (issuer, mut client) = self.sso_settings(&request.issuer, &request.redirect_uri)?;
         let _permit = self.sso_permits.acquire().await;
+        // The scopes can take much memory, so waiting requests do not hold them.
+        client.scopes = (self.book().issuer(&request.issuer))
+            .and_then(|stored| stored.issuer?.sso)
+            .map(|stored| stored.scopes)
+            .unwrap_or_default();
         let provider = Provider::discover(&issuer, client).await.map_err(failed)?;
         let mut attempt = SsoAttempt::default();
         attempt.state = hex(&rand::random::<[u8; 16]>());

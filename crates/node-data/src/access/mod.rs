@@ -113,7 +113,7 @@ impl Data {
             let Some(keys) = keys else {
                 let mut whole = Book::default();
                 records::all(state, &mut |one| whole.set(one.key.as_str(), &one.versions))?;
-                return Ok(Changed::All(whole));
+                return Ok(Changed::All(Box::new(whole)));
             };
             let records = keys.into_iter().map(|key| records::one(state, key));
             records
@@ -123,7 +123,7 @@ impl Data {
         match outcome {
             // A replacement has begun meanwhile. All are read again when it ends.
             _ if read > 0 && is_half() => {}
-            Ok(Changed::All(whole)) => users.access.revise(|book| book.replace_records(whole)),
+            Ok(Changed::All(whole)) => users.access.revise(|book| book.replace_records(*whole)),
             Ok(Changed::Some(records)) => users.access.revise(|book| {
                 for one in &records {
                     book.set(one.key.as_str(), &one.versions);
@@ -217,6 +217,6 @@ impl Data {
 }
 
 enum Changed {
-    All(Book),
+    All(Box<Book>),
     Some(Vec<Record>),
 }
