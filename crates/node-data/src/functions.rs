@@ -125,9 +125,9 @@ fn invalid_source(spec: &CollectionSpec, why: &Failure) -> String {
 
 impl Data {
     /// Like [`check`], on a running node.
-    pub async fn check_functions(&self, specs: Vec<CollectionSpec>) -> Result<(), DataError> {
+    pub async fn check_functions(&self, specs: &[CollectionSpec]) -> Result<(), DataError> {
         let setting = self.node().config().functions;
-        for spec in &specs {
+        for spec in specs {
             let job = check_job(setting, spec).map_err(Rejection::InvalidValue)?;
             let Some(input) = job.map(|job| job.encode()) else {
                 continue;

@@ -36,8 +36,13 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
 /// Commits the region's declaration, if it has changed.
 pub(crate) async fn declare(node: &LocalRegion) -> Result<(), WriteError> {
     let is_read_only = node.members.role() == Role::ReadOnly;
-    let due = node.catalog().declaration_due(node.replica(), is_read_only);
-    if due.is_some() && !node.raft.published.is_recovering() {
+    let is_due: bool = {
+        let (catalog, work) = (node.catalog(), node.host.surroundings.work);
+        work.run_sized(size_of_val(&catalog.indexes[..]), || {
+            (catalog.declaration_due(node.replica(), is_read_only)).is_some()
+        })
+    };
+    if is_due && !node.raft.published.is_recovering() {
         node.rollback.ask_for_the_past().await;
         node.rollback.check_rollback()?;
         let now = node.time.trusted_time();

@@ -54,9 +54,11 @@ pub(crate) async fn put_collections(http: V1, request: Request) -> Answer {
     })?;
     let body_bytes: usize = body.len();
     let _reservation = body.into_share();
-    let specs: Vec<_> = declared.into_iter().map(Into::into).collect();
+    let specs: Vec<_> = work.run_sized(body_bytes, || {
+        declared.into_iter().map(Into::into).collect()
+    });
     http.node().check_types(&specs).await?;
-    http.data().check_functions(specs.clone()).await?;
+    http.data().check_functions(&specs).await?;
     http.node()
         .check_homes_can_change(&specs)
         .map_err(|why| Refused::new(Reason::WrongState, why))?;

@@ -24,7 +24,9 @@ pub(crate) async fn preview(http: V1, request: Request) -> Answer {
     let body = body::read_json(&http, &head.media, body, VALUE_BYTES_MAX, JSON_DEPTH_MAX).await?;
     let PreviewRequest { conflicts, start } = json::shape(&body)?;
     let spec = with_policy(&http, &path::collection(parts.uri.path())?, conflicts)?;
-    http.data().check_functions(vec![spec.clone()]).await?;
+    http.data()
+        .check_functions(std::slice::from_ref(&spec))
+        .await?;
     let (differences, next) = http
         .data()
         .preview(&spec, start.unwrap_or_default().into(), shown)

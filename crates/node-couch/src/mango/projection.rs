@@ -16,12 +16,15 @@ use crate::{Result, json};
 const SHORT_BYTES: usize = 8 << 10;
 /// Less memory than this is not reserved.
 const UNCOUNTED_BYTES: usize = 1 << 20;
+/// This many paths cost about as much as parsing a text, because each path can name the same large value.
+const PATHS_PER_PASS: usize = 16;
 
 /// Documents, and the memory to parse one of them at a time.
 pub(crate) struct Projection {
     /// Each text, and its reduced form if it is long.
     documents: Vec<(String, Option<String>)>,
-    bytes: usize,
+    /// How much text the evaluation can process.
+    work_bytes: usize,
     memory: Reservation,
 }
 
@@ -36,6 +39,7 @@ impl Projection {
         paths: Vec<&Path>,
     ) -> Result<Projection> {
         let bytes: usize = texts.iter().map(String::len).sum();
+        let repeated_bytes: usize = bytes.saturating_mul(paths.len() / PATHS_PER_PASS);
         let (documents, tree_bytes) = data.work().run_sized(bytes, || {
             let mut paths = Vec::from_iter(paths.iter().map(|path| path.0.as_slice()));
             if bytes > SHORT_BYTES {
@@ -51,10 +55,14 @@ impl Projection {
             }
             (documents, tree_bytes.saturating_sub(UNCOUNTED_BYTES))
         });
-        let tree = data.memory().admit(Pool::Reads, tree_bytes).await;
+        // Long evaluations take turns, so that they do not starve other threads.
+        let turn_bytes: usize = (repeated_bytes.saturating_sub(UNCOUNTED_BYTES))
+            .min(data.memory().capacity(Pool::Reads) / 4);
+        let reserved_bytes: usize = tree_bytes.max(turn_bytes);
+        let tree = data.memory().admit(Pool::Reads, reserved_bytes).await;
         Ok(Projection {
             documents,
-            bytes,
+            work_bytes: bytes.saturating_add(repeated_bytes),
             memory: tree.map_err(DataError::from)?,
         })
     }
@@ -73,7 +81,7 @@ impl Projection {
             let json = lenient::parse(reduced.as_ref().unwrap_or(&text).as_bytes());
             visit(text, json)
         });
-        data.work().run_sized(self.bytes, || visited.collect())
+        data.work().run_sized(self.work_bytes, || visited.collect())
     }
 }
 
