@@ -7,7 +7,7 @@ import json
 from collections.abc import Iterable, Iterator
 
 from nodes import Node
-from protocols import TIMEOUT_SECONDS, Request, redis, retrying, web, websocket
+from protocols import TIMEOUT_SECONDS, Request, redis, web, websocket
 from workloads import SMALL_READ, Prepared, Workloads, after, first_few, varint
 
 Operation = dict[str, object]
@@ -42,7 +42,7 @@ def merge_functions(shrink: int) -> Workloads:
         ("listKeys", web("GET", "/v1/collections/merged/keys?values=true&limit=10000", also=[413])),
         ("listConflicts", web("GET", "/v1/conflicts?collection=merged&limit=10000", also=[413])),
         ("previewPolicy", web("POST", "/v1/collections/merged/preview", {"conflicts": {"policy": "LastWriterWins"}})),
-        ("batch", retrying(batch([{**keys[0], "put": 3}] * (10_000 // shrink), also=[413]))),
+        ("batch", batch([{**keys[0], "put": 3}] * (10_000 // shrink), also=[413])),
     ]:
         yield f"{name} of merged values", Prepared(setup, request)
     yield "batch of merged values that fit", first_few(batch([{**keys[0], "put": 3}] * 40), SMALL_READ)
@@ -94,7 +94,7 @@ def many_names(shrink: int) -> Workloads:
     yield "redis:transactions that watch the most keys", watching
     yield "redis:popping from the most keys", limited(["LMPOP", len(names), *names, "LEFT"])
     yield "redis:scripts with the most keys", redis(["EVAL", "return 1", len(names), *names])
-    yield "redis:combining the most keys", retrying(redis(["ZUNION", len(names), *names]))
+    yield "redis:combining the most keys", redis(["ZUNION", len(names), *names])
     notifying = redis(["CONFIG", "SET", "notify-keyspace-events", "KEA"])
     yield "redis:keys DEL with notifications", Prepared(iter([notifying]), limited(["DEL", *(f"a{name}" for name in fitting)]))
     silent = redis(["CONFIG", "SET", "notify-keyspace-events", ""])

@@ -17,6 +17,7 @@ BYTES = "application/octet-stream"
 # The sockets of the HTTP requests in progress, oldest first. Larger uploads are left out, because the node limits their wait.
 WAITING: list[socket.socket] = []
 RETRIES_MAX = 75
+RETRYING = threading.Event()
 LAST_RESPONSE = threading.local()
 
 
@@ -63,26 +64,23 @@ def web(method: str, path: str, body: object = None, media: str = "application/j
     return send
 
 
-def retrying(request: Request) -> Request:
-    """For a request near a node's limit, which memory left by earlier requests can keep out for a minute. One client retries."""
-    turn = threading.Lock()
+def retry(request: Request, node: Node) -> int | None:
+    """Repeats a request once per second while its error is retryable. Returns the number of attempts, or `None` if none was served.
 
-    def send(node: Node) -> bool:
-        with contextlib.ExitStack() as held:
-            for retries in range(RETRIES_MAX + 1):
-                LAST_RESPONSE.is_retryable = False
-                if request(node):
-                    return True
-                if not LAST_RESPONSE.is_retryable:
-                    break
-                if retries == 0:
-                    if not turn.acquire(blocking=False):
-                        break
-                    held.callback(turn.release)
-                time.sleep(1)
-        return False
-
-    return send
+    A node treats memory that earlier requests have left as temporary for a minute.
+    """
+    RETRYING.set()
+    try:
+        for attempts in range(1, RETRIES_MAX + 1):
+            time.sleep(1)
+            LAST_RESPONSE.is_retryable = False
+            if request(node):
+                return attempts
+            if not LAST_RESPONSE.is_retryable:
+                break
+        return None
+    finally:
+        RETRYING.clear()
 
 
 def finished_job(method: str, path: str, body: object) -> Request:

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Sends the most expensive request of every route to regions with memory limits, alone and from many clients.
 
-Fails if a route has no workload, a lone request is not served, a node dies or exceeds its limit, or the regions differ after a restart.
+Fails if a route has no workload, no client is served even after retries, a node dies or exceeds its limit, or the regions differ after a restart.
 Prints peak memory, and the worst latency of concurrent health checks and small writes. Latency never fails the run.
 To resume an interrupted run, pass its directory.
 """
@@ -28,7 +28,7 @@ import workloads
 from nodes import FOLLOWERS, LIMITS_MIB, NAMES, Node, configure, free_ports
 from probes import Probe
 from progress import Progress
-from protocols import TIMEOUT_SECONDS, Request, hang_up, web
+from protocols import TIMEOUT_SECONDS, Request, hang_up, retry, web
 
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 HEALTH, SMALL_WRITE = web("GET", "/healthz"), web("PUT", "/v1/collections/probe/keys/k", 1)
@@ -151,11 +151,19 @@ def measure(nodes: list[Node], probes: list[Probe], threads: ThreadPoolExecutor,
     wait(sent, patience)
     hang_up()
     problems = [repr(error) for one in sent if (error := one.exception())]
-    wait_for_replication(nodes)
     served = sum(one.result() for one in sent if not one.exception())
+    retries = None
+    if not (served or problems):
+        retried = threads.submit(retry, request, nodes[0])
+        if error := retried.exception():
+            problems.append(repr(error))
+        elif not (retries := retried.result()):
+            problems.append("no client was served")
+    wait_for_replication(nodes)
     latencies = [probe.finish() for probe in probes]
     problems += [error for error in latencies if isinstance(error, str)]
-    return row(name, f"{served} of {clients}", *latencies, *last_cells(nodes, began, problems[:1] or ([] if served else ["no client was served"])))
+    outcome = f"retry {retries}: 1 of {clients}" if retries else f"{served} of {clients}"
+    return row(name, outcome, *latencies, *last_cells(nodes, began, problems[:1]))
 
 
 def last_cells(nodes: list[Node], began: float, problems: list[str]) -> list[object]:

@@ -13,7 +13,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 from nodes import Node
-from protocols import BYTES, Request, finished_job, redis, retrying, web, websocket
+from protocols import BYTES, RETRYING, Request, finished_job, redis, web, websocket
 
 Workloads = Iterator[tuple[str, Request]]
 Routes = dict[str, tuple[str, str]]
@@ -191,7 +191,7 @@ def may_fail(request: Request) -> Request:
 def first_few(write: Request, other: Request) -> Request:
     """For a short command that rewrites a large key. Apply runs those one at a time, so further copies would add time, but no memory."""
     count = itertools.count()
-    return lambda node: (write if next(count) < 3 else other)(node)
+    return lambda node: (write if next(count) < 3 or RETRYING.is_set() else other)(node)
 
 
 def commands(shrink: int) -> Workloads:
@@ -303,8 +303,7 @@ def databases(shrink: int) -> Workloads:
     branches = [{"_id": "tree", "_revisions": {"start": 1000 * (n + 1), "ids": ["a"] * 1000}} for n in range(900 // shrink)]
     yield "couch:_bulk_docs with a large tree", first_few(web("POST", "/couch/mango/db/_bulk_docs", {"new_edits": False, "docs": branches}), SMALL_READ)
     histories = [{"_id": name, "_revisions": {"start": 1000, "ids": ["a"] * 1000}} for name in ids[:16_000 // shrink]]
-    replicated = web("POST", "/couch/mango/db/_bulk_docs", {"new_edits": False, "docs": histories}, also=[413])
-    yield "couch:_bulk_docs with long histories", retrying(replicated)
+    yield "couch:_bulk_docs with long histories", web("POST", "/couch/mango/db/_bulk_docs", {"new_edits": False, "docs": histories}, also=[413])
     base, aliases = "/couch/revisions/repeats", ["a." + "0" * n for n in range(1, 1 + 1000 // shrink)]
     docs = [{"_id": "a", "a": ["x" * (MIB // shrink)]}, {"_id": "_design/d", "views": {"v": {"map": "function (d) { emit(0) }"}}}]
     setup = iter([web("PUT", base, also=[412]), web("POST", f"{base}/_bulk_docs", {"docs": docs})])
