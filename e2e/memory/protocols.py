@@ -64,6 +64,13 @@ def web(method: str, path: str, body: object = None, media: str = "application/j
     return send
 
 
+def attempt(request: Request, node: Node) -> tuple[bool, bool]:
+    """Returns whether the request was served, and otherwise whether it got a retryable error."""
+    LAST_RESPONSE.is_retryable = False
+    is_served = request(node)
+    return is_served, not is_served and LAST_RESPONSE.is_retryable
+
+
 def retry(request: Request, node: Node) -> int | None:
     """Repeats a request once per second while its error is retryable. Returns the number of attempts, or `None` if none was served.
 
@@ -73,10 +80,10 @@ def retry(request: Request, node: Node) -> int | None:
     try:
         for attempts in range(1, RETRIES_MAX + 1):
             time.sleep(1)
-            LAST_RESPONSE.is_retryable = False
-            if request(node):
+            is_served, is_retryable = attempt(request, node)
+            if is_served:
                 return attempts
-            if not LAST_RESPONSE.is_retryable:
+            if not is_retryable:
                 break
         return None
     finally:

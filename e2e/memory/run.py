@@ -28,7 +28,7 @@ import workloads
 from nodes import FOLLOWERS, LIMITS_MIB, NAMES, Node, configure, free_ports
 from probes import Probe
 from progress import Progress
-from protocols import TIMEOUT_SECONDS, Request, hang_up, retry, web
+from protocols import TIMEOUT_SECONDS, Request, attempt, hang_up, retry, web
 
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 HEALTH, SMALL_WRITE = web("GET", "/healthz"), web("PUT", "/v1/collections/probe/keys/k", 1)
@@ -73,7 +73,7 @@ def main() -> None:
         shutil.rmtree(directory)
 
 
-def check(options: argparse.Namespace, nodes: list[Node], archive: str, progress: Progress, run_row: Callable[[str, Request, int], str]) -> None:
+def check(options: argparse.Namespace, nodes: list[Node], archive: str, progress: Progress, run_row: Callable[[str, Request, int, bool], str]) -> None:
     def plan(shrink: int, conflict: str) -> dict[str, workloads.Workloads]:
         return dict(zip(GROUPS, [
             workloads.conflicts(conflict), workloads.keys(shrink), workloads.commands(shrink), workloads.databases(shrink),
@@ -95,9 +95,9 @@ def check(options: argparse.Namespace, nodes: list[Node], archive: str, progress
     print(row(*columns), row(*["---"] * len(columns)), sep="\n")
     for group, planned in plan(options.shrink, conflict).items():
         for name, request in planned if group in options.only else ():
-            # The workloads of `contention` start their own clients.
+            # The workloads of `contention` start their own clients, and cannot be repeated.
             for clients in [1] if group == "contention" else sorted({1, options.clients}):
-                print(progress.once(f"{name} from {clients}", partial(run_row, name, request, clients)), flush=True)
+                print(progress.once(f"{name} from {clients}", partial(run_row, name, request, clients, group != "contention")), flush=True)
     print(progress.once(f"restart after {' '.join(options.only)}", partial(restart_and_verify, options.program, nodes)))
 
 
@@ -138,7 +138,9 @@ def make_conflicts(nodes: list[Node], routes: workloads.Routes, shrink: int) -> 
     return str(json.loads(fetch(nodes[0], "/v1/conflicts?collection=register&values=false"))["conflicts"][0]["id"])
 
 
-def measure(nodes: list[Node], probes: list[Probe], threads: ThreadPoolExecutor, patience: float, name: str, request: Request, clients: int) -> str:
+def measure(
+    nodes: list[Node], probes: list[Probe], threads: ThreadPoolExecutor, patience: float, name: str, request: Request, clients: int, may_retry: bool,
+) -> str:
     """A wrong response or a dead node fails only its row. A crash loop or a stall ends the run."""
     if isinstance(request, workloads.Prepared):
         for step in request.setup:
@@ -147,18 +149,20 @@ def measure(nodes: list[Node], probes: list[Probe], threads: ThreadPoolExecutor,
     began = time.monotonic()
     for probe in probes:
         probe.start()
-    sent = [threads.submit(request, nodes[0]) for _ in range(clients)]
+    sent = [threads.submit(attempt, request, nodes[0]) for _ in range(clients)]
     wait(sent, patience)
     hang_up()
     problems = [repr(error) for one in sent if (error := one.exception())]
-    served = sum(one.result() for one in sent if not one.exception())
-    retries = None
-    if not (served or problems):
+    results = [one.result() for one in sent if not one.exception()]
+    served, retries = sum(is_served for is_served, _ in results), None
+    if may_retry and not (served or problems) and any(is_retryable for _, is_retryable in results):
         retried = threads.submit(retry, request, nodes[0])
         if error := retried.exception():
             problems.append(repr(error))
-        elif not (retries := retried.result()):
-            problems.append("no client was served")
+        else:
+            retries = retried.result()
+    if not (served or retries):
+        problems.append("no client was served")
     wait_for_replication(nodes)
     latencies = [probe.finish() for probe in probes]
     problems += [error for error in latencies if isinstance(error, str)]

@@ -13,7 +13,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 from nodes import Node
-from protocols import BYTES, RETRYING, Request, finished_job, redis, web, websocket
+from protocols import BYTES, RETRYING, Request, attempt, finished_job, redis, web, websocket
 
 Workloads = Iterator[tuple[str, Request]]
 Routes = dict[str, tuple[str, str]]
@@ -184,14 +184,14 @@ def in_sequence(first: Request, second: Request) -> Request:
 
 
 def may_fail(request: Request) -> Request:
-    """For a request that exceeds a limit. The node must still serve reads."""
-    return lambda node: request(node) or SMALL_READ(node)
+    """For a request that exceeds a limit. The error must be final, and the node must still serve reads."""
+    return lambda node: not attempt(request, node)[1] and SMALL_READ(node)
 
 
 def first_few(write: Request, other: Request) -> Request:
     """For a short command that rewrites a large key. Apply runs those one at a time, so further copies would add time, but no memory."""
     count = itertools.count()
-    return lambda node: (write if next(count) < 3 or RETRYING.is_set() else other)(node)
+    return lambda node: (write if RETRYING.is_set() or next(count) < 3 else other)(node)
 
 
 def commands(shrink: int) -> Workloads:
