@@ -61,23 +61,18 @@ async fn merged_values_count_towards_the_memory_of_a_request() {
         let keys = (0..40).map(|n| (n.to_string(), json!(region)));
         store.fill(region, "c", keys).await;
     }
-    let key = json!({"collection": "c", "key": "0"});
     let read = |count| json!({"keys": Vec::from_iter((0..count).map(|n| json!({"collection": "c", "key": format!("{n}")})))});
-    let mut put = key.clone();
-    put["put"] = json!(1);
-    let batch = |count| json!({"operations": vec![&put; count]});
+    let batch = |key: &str, count| json!({"operations": vec![json!({"collection": "c", "key": key, "put": 1}); count]});
+    let too_large = format!(
+        "eu POST /v1/read {} => 413 needs a node
+        eu POST /v1/batch {} => 413 needs a node",
+        read(40),
+        batch("0", 40)
+    );
+    store.play(&format!("heal\n{too_large}")).await;
+    store.ok(&format!("eu POST /v1/read {}", read(4))).await;
     store
-        .play(&format!(
-            "heal
-            eu POST /v1/read {} => 413 needs a node
-            eu POST /v1/read {}
-            eu POST /v1/batch {} => 413 needs a node
-            eu POST /v1/batch {}",
-            read(40),
-            read(4),
-            batch(40),
-            batch(4)
-        ))
+        .ok(&format!("eu POST /v1/batch {}", batch("1", 4)))
         .await;
     let policy = r#"eu POST c/preview {"conflicts": {"policy": "LastWriterWins"}}"#;
     let page = store.ok(policy).await;
@@ -89,14 +84,7 @@ async fn merged_values_count_towards_the_memory_of_a_request() {
     let head = "POST /v1/batch HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json\r\ncontent-length: 8000001";
     let unfinished = format!("{head}\r\n\r\n{}", " ".repeat(8_000_000));
     upload.write_all(unfinished.as_bytes()).unwrap();
-    store
-        .play(&format!(
-            "eu POST /v1/read {} => 413 needs a node
-            eu POST /v1/batch {} => 413 needs a node",
-            read(40),
-            batch(40)
-        ))
-        .await;
+    store.play(&too_large).await;
 }
 
 #[tokio::test]
