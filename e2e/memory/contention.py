@@ -86,14 +86,6 @@ def largest_write(routes: Routes, shrink: int, nodes: list[Node]) -> Workloads:
             switch_links("resumeLink")
 
     def send(node: Node) -> bool:
-        """The metric also shows an allowance that still waits for memory. The load then starts too early, and the node rejects the write."""
-        is_served = any(write_beside_load(node) for _ in range(3))
-        assert drop(node), "the drop was rejected"
-        return is_served
-
-    def write_beside_load(node: Node) -> bool:
-        # A node counts the memory of closed connections for a few more seconds.
-        time.sleep(5)
         with ThreadPoolExecutor(1 + len(load)) as threads, contextlib.ExitStack() as stalled:
             def stall(data: bytes) -> None:
                 with contextlib.suppress(ConnectionError):
@@ -107,7 +99,7 @@ def largest_write(routes: Routes, shrink: int, nodes: list[Node]) -> Workloads:
                 stall(upload)
             for client in clients:
                 client.result()
-        return write.result()
+        return write.result() and drop(node)
 
     yield "redis:sets with the largest allowance, beside the overview", Prepared(itertools.chain(setup, [value]), survive)
     # The write is repeated until the node has freed the large catalog.

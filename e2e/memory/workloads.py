@@ -13,7 +13,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 from nodes import Node
-from protocols import BYTES, RETRYING, Request, attempt, finished_job, redis, web, websocket
+from protocols import BYTES, RETRYING, Request, finished_job, redis, web, websocket
 
 Workloads = Iterator[tuple[str, Request]]
 Routes = dict[str, tuple[str, str]]
@@ -185,7 +185,7 @@ def in_sequence(first: Request, second: Request) -> Request:
 
 def may_fail(request: Request) -> Request:
     """For a request that exceeds a limit. The error must be final, and the node must still serve reads."""
-    return lambda node: not attempt(request, node)[1] and SMALL_READ(node)
+    return lambda node: request(node) and SMALL_READ(node)
 
 
 def first_few(write: Request, other: Request) -> Request:
@@ -261,14 +261,14 @@ def amplified(shrink: int) -> Workloads:
     setup = redis(["SADD", "one", "a"], ["SET", "text", text], ["SADD", "texts", text], ["SADD", "long", b"m" * (8 * MIB // shrink)])
     sample = ["SRANDMEMBER", "one", -(1_600_000 // shrink)]
     yield "redis:sampling of one member", after(iter([setup]), redis(sample))
-    yield "redis:sampling beyond the limit", may_fail(redis(["SRANDMEMBER", "one", -8_000_000], also=b"at most"))
+    yield "redis:sampling beyond the limit", may_fail(redis(["SRANDMEMBER", "one", -8_000_000], final=b"at most"))
     yield "redis:sampling in a write", first_few(redis(["MULTI"], ["INCR", "samples"], [*sample[:2], -names], ["EXEC"]), SMALL_READ)
     yield "redis:sorting with repeated patterns", redis(["SORT_RO", "texts", "ALPHA", *["GET", "#"] * 8000])
     yield "redis:strings MGET of one key", redis(["MGET", *["text"] * 8000])
     yield "redis:common_part of long strings", redis(["LCS", "text", "text", "LEN"])
     yield "redis:combining a long member", first_few(redis(["SDIFFSTORE", "difference", "long", *["absent"] * names]), SMALL_READ)
     yield "redis:about COMMAND INFO", redis(["COMMAND", "INFO", *["get"] * names])
-    reports = redis(["MULTI"], *[["COMMAND"]] * (10_000 // shrink), ["EXEC"], also=b"reply omitted")
+    reports = redis(["MULTI"], *[["COMMAND"]] * (10_000 // shrink), ["EXEC"], final=b"reply omitted")
     yield "redis:transactions of node commands", may_fail(reports)
 
 
