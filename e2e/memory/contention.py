@@ -16,8 +16,11 @@ from nodes import COLLECTIONS, Node
 from protocols import TIMEOUT_SECONDS, Request, redis, web
 from workloads import MIB, Prepared, Routes, Workloads
 
-# A node of 512 MiB allows a write 310 MiB, and reserves a margin with it.
-NEEDED_BYTES, RESERVED_BYTES = 308 * MIB, 330 * MIB
+# A node of 512 MiB allows a write 310 MiB.
+NEEDED_BYTES = 308 * MIB
+# The reservation of an allowance that suffices, with its margin. A write that is still waiting for memory shows a larger one.
+GRANTED_BYTES = range(334 * MIB, 337 * MIB)
+ATTEMPTS_MAX = 5
 # `SADD` holds the elements of a Set as JSON. Escapes take six bytes there, but count as one towards the work limit.
 PADDING = "\x01" * 660
 ELEMENT_BYTES = 6 * len(PADDING) + 40
@@ -45,8 +48,7 @@ def largest_write(routes: Routes, shrink: int, nodes: list[Node]) -> Workloads:
         web(*routes["overview"])(node)
         with ThreadPoolExecutor(len(origins)) as threads:
             write = threads.submit(optional_write, node)
-            while reserved_bytes(node) < RESERVED_BYTES and not wait([write], 0.02).done:
-                pass
+            await_allowance(write, node)
             entries = [threads.submit(largest_entry(f"{origin.region}-first"), origin) for origin in origins[1:]]
         write.result()
         return all(entry.result() for entry in entries)
@@ -123,11 +125,21 @@ def unreserved_memory(nodes: list[Node], shrink: int) -> Iterator[None]:
 
 
 def begin_write(threads: ThreadPoolExecutor, node: Node, shrink: int) -> Future[bool]:
-    """Returns once the write has its allowance. Earlier load would delay the write, or get it rejected."""
-    write = threads.submit(redis(["SADD", "set:largest", "a"]), node)
-    while shrink == 1 and reserved_bytes(node) < RESERVED_BYTES:
-        assert not wait([write], 0.02).done, f"the write ended without the largest allowance (served: {write.result()})"
-    return write
+    """Returns once the write has its allowance. Earlier load would get the write rejected, as can memory that earlier requests have left."""
+    for _ in range(ATTEMPTS_MAX):
+        write = threads.submit(redis(["SADD", "set:largest", "a"]), node)
+        if shrink > 1 or await_allowance(write, node):
+            return write
+        is_served = write.result()
+    raise AssertionError(f"the write ended without the largest allowance (served: {is_served})")
+
+
+def await_allowance(write: Future[bool], node: Node) -> bool:
+    """Whether the write gets the largest allowance before it ends."""
+    while reserved_bytes(node) not in GRANTED_BYTES:
+        if wait([write], 0.02).done:
+            return False
+    return True
 
 
 def largest_entry(prefix: str) -> Request:
@@ -160,7 +172,7 @@ def repeat(request: Request, node: Node, is_done: Callable[[], bool]) -> None:
             time.sleep(0.05)
 
 
-def reserved_bytes(node: Node) -> float:
+def reserved_bytes(node: Node) -> int:
     with contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.port, timeout=TIMEOUT_SECONDS)) as connection:
         connection.request("GET", "/metrics")
-        return float(re.findall(rb'atoll_memory_reserved_bytes\{[^}]*pool="apply"[^}]*\} (\S+)', connection.getresponse().read())[0])
+        return int(float(re.findall(rb'atoll_memory_reserved_bytes\{[^}]*pool="apply"[^}]*\} (\S+)', connection.getresponse().read())[0]))

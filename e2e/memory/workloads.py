@@ -13,7 +13,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 from nodes import Node
-from protocols import BYTES, RETRYING, Request, finished_job, redis, web, websocket
+from protocols import BYTES, LAST_RESPONSE, RETRYING, Request, finished_job, redis, web, websocket
 
 Workloads = Iterator[tuple[str, Request]]
 Routes = dict[str, tuple[str, str]]
@@ -189,9 +189,20 @@ def may_fail(request: Request) -> Request:
 
 
 def first_few(write: Request, other: Request) -> Request:
-    """For a short command that rewrites a large key. Apply runs those one at a time, so further copies would add time, but no memory."""
+    """For a short command that rewrites a large key. Apply runs those one at a time, so further copies would add time, but no memory.
+
+    The remaining clients send `other`, which never counts as served.
+    """
     count = itertools.count()
-    return lambda node: (write if RETRYING.is_set() or next(count) < 3 else other)(node)
+
+    def send(node: Node) -> bool:
+        if RETRYING.is_set() or next(count) < 3:
+            return write(node)
+        other(node)
+        LAST_RESPONSE.is_retryable = False
+        return False
+
+    return send
 
 
 def commands(shrink: int) -> Workloads:
