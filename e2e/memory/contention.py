@@ -49,7 +49,7 @@ def largest_write(routes: Routes, shrink: int, nodes: list[Node]) -> Workloads:
         with ThreadPoolExecutor(len(origins)) as threads:
             write = threads.submit(optional_write, node)
             await_allowance(write, node)
-            entries = [threads.submit(largest_entry(f"{origin.region}-first"), origin) for origin in origins[1:]]
+            entries = [threads.submit(write_largest_entry, origin, f"{origin.region}-first") for origin in origins[1:]]
         write.result()
         return all(entry.result() for entry in entries)
 
@@ -66,7 +66,7 @@ def largest_write(routes: Routes, shrink: int, nodes: list[Node]) -> Workloads:
     def replicate(node: Node) -> bool:
         with ThreadPoolExecutor(len(origins)) as threads:
             write = begin_write(threads, node, shrink)
-            entries = [threads.submit(largest_entry(origin.region), origin) for origin in origins[1:]]
+            entries = [threads.submit(write_largest_entry, origin, origin.region) for origin in origins[1:]]
         return write.result() and all(entry.result() for entry in entries)
 
     def conflict(_node: Node) -> bool:
@@ -125,7 +125,7 @@ def unreserved_memory(nodes: list[Node], shrink: int) -> Iterator[None]:
 
 
 def begin_write(threads: ThreadPoolExecutor, node: Node, shrink: int) -> Future[bool]:
-    """Returns once the write has its allowance. Earlier load would get the write rejected, as can memory that earlier requests have left."""
+    """Returns once the write has its allowance. The node rejects the write if the load starts earlier, or if other memory is still in use."""
     for _ in range(ATTEMPTS_MAX):
         write = threads.submit(redis(["SADD", "set:largest", "a"]), node)
         if shrink > 1 or await_allowance(write, node):
@@ -142,14 +142,15 @@ def await_allowance(write: Future[bool], node: Node) -> bool:
     return True
 
 
-def largest_entry(prefix: str) -> Request:
-    """A short transaction whose log entry has almost 48 MiB."""
-    return redis(["MULTI"], *(["COPY", "incompressible", f"{prefix}{n}"] for n in range(6)), ["EXEC"])
+def write_largest_entry(node: Node, prefix: str) -> bool:
+    """Repeats a short transaction, whose log entry has almost 48 MiB, until it is served."""
+    request = redis(["MULTI"], *(["COPY", "incompressible", f"{prefix}{n}"] for n in range(6)), ["EXEC"])
+    return any(request(node) for _ in range(20))
 
 
 def write_until_served(node: Node, name: str = "shared") -> bool:
     """All regions write the same keys, and then keys of their own."""
-    return all(any(largest_entry(prefix)(node) for _ in range(20)) for prefix in (name, f"{node.region}-{name}"))
+    return all(write_largest_entry(node, prefix) for prefix in (name, f"{node.region}-{name}"))
 
 
 def reaches(origin: Node, target: Node) -> bool:

@@ -7,8 +7,8 @@ import json
 from collections.abc import Iterable, Iterator
 
 from nodes import Node
-from protocols import TIMEOUT_SECONDS, Request, redis, web, websocket
-from workloads import SMALL_READ, Prepared, Workloads, after, first_few, varint
+from protocols import TIMEOUT_SECONDS, Request, redis, rejected, web, websocket
+from workloads import SMALL_READ, EachRow, Prepared, Workloads, after, first_few, varint
 
 Operation = dict[str, object]
 TOO_SMALL = b"the request needs a node"
@@ -45,7 +45,8 @@ def merge_functions(shrink: int) -> Workloads:
         ("batch", batch([{**keys[0], "put": 3}] * (10_000 // shrink), also=[413])),
     ]:
         yield f"{name} of merged values", Prepared(setup, request)
-    yield "batch of merged values that fit", first_few(batch([{**keys[0], "put": 3}] * 40), SMALL_READ)
+    conflict = EachRow(lambda: concurrently([{**keys[0], "put": side}] for side in (1, 2)))
+    yield "batch of merged values that fit", after(conflict, batch([{**keys[0], "put": 3}] * 40))
     yield "dropCollection with merged values", drop("merged")
 
 
@@ -55,7 +56,9 @@ def ledger(shrink: int) -> Workloads:
 
     def question(node: Node) -> bool:
         status, _, body = fetch(node, "/v1/conflicts?collection=siblings&values=false")
-        return status == 200 and web("GET", f"/v1/conflicts/{json.loads(body)['conflicts'][0]['id']}/question")(node)
+        if status != 200:
+            return rejected(status, body)
+        return web("GET", f"/v1/conflicts/{json.loads(body)['conflicts'][0]['id']}/question")(node)
 
     arrays = (batch(patch("siblings", "dense", {"o": {str(n): [[0]] * (250_000 // shrink)}})) for n in range(12))
     race = concurrently([patch("siblings", "dense", {"o": {"n": 1}}), patch("siblings", "dense", {"o": None})])
@@ -87,7 +90,7 @@ def many_names(shrink: int) -> Workloads:
     names = [f"n{n}" for n in range(249_990 // shrink)]
     fitting = names[:80_000 // shrink]
     yield "redis:strings MSET of 80,000 keys", first_few(redis(mset(fitting)), SMALL_READ)
-    yield "redis:keys DEL of 80,000 keys", first_few(redis(["DEL", *fitting]), SMALL_READ)
+    yield "redis:keys DEL of 80,000 keys", after([redis(mset(fitting))], redis(["DEL", *fitting]))
     yield "redis:strings MSET of the most keys", first_few(limited(mset([f"m{name}" for name in names[:len(names) // 2]])), SMALL_READ)
     yield "redis:keys DEL of the most keys", limited(["DEL", *names])
     watching = limited(["WATCH", *names[:135_000 // shrink]], ["MULTI"], ["SET", "watching", 1], ["EXEC"])

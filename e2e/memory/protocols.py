@@ -57,11 +57,16 @@ def web(method: str, path: str, body: object = None, media: str = "application/j
             return False
         if response.status < 400 or response.status in also:
             return True
-        assert response.status in (429, 503), f"{method} {path[:80]}: {response.status} {start!r}"
-        LAST_RESPONSE.is_retryable = True
-        return False
+        return rejected(response.status, f"{method} {path[:80]}: ".encode() + start)
 
     return send
+
+
+def rejected(status: int, details: bytes) -> bool:
+    """Records a retryable HTTP error, and fails the workload on any other."""
+    assert status in (429, 503), f"{status} {details[:400]!r}"
+    LAST_RESPONSE.is_retryable = True
+    return False
 
 
 def attempt(request: Request, node: Node) -> tuple[bool, bool]:
@@ -96,7 +101,10 @@ def finished_job(method: str, path: str, body: object) -> Request:
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.port, timeout=TIMEOUT_SECONDS)) as connection:
             for _ in range(TIMEOUT_SECONDS):
                 connection.request(method, path, compact(body), {"content-type": "application/json"})
-                job = json.load(connection.getresponse())
+                response = connection.getresponse()
+                if response.status >= 400:
+                    return rejected(response.status, response.read())
+                job = json.load(response)
                 if job.get("state") != "Running":
                     break
                 time.sleep(1)
@@ -141,8 +149,10 @@ def websocket(path: str, message: bytes, reply_bytes: int) -> Request:
             with socket.create_connection(("127.0.0.1", node.port), TIMEOUT_SECONDS) as stream, stream.makefile("rb") as replies:
                 stream.sendall(f"GET {path} HTTP/1.1\r\nhost: 127.0.0.1\r\nconnection: upgrade\r\nupgrade: websocket\r\n"
                                f"sec-websocket-version: 13\r\nsec-websocket-key: {'A' * 22}==\r\n\r\n".encode())
-                if b" 101 " not in replies.readline():
+                if not (line := replies.readline()):
                     return False
+                if (status := int(line.split()[1])) != 101:
+                    return rejected(status, path.encode())
                 length = bytes([0x80 | len(message)]) if len(message) < 126 else b"\xff" + len(message).to_bytes(8, "big")
                 stream.sendall(b"\x82" + length + bytes(4) + message)
                 return len(replies.read(reply_bytes)) == reply_bytes

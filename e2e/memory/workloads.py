@@ -7,7 +7,7 @@ Every size is divided by `shrink`.
 import itertools
 import json
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import quote
@@ -103,10 +103,11 @@ def grown(shrink: int) -> Workloads:
     elements = (web("POST", "/v1/collections/set/keys/grown/ops", {"add": list(range(n * many, (n + 1) * many))}) for n in range(60))
     yield "redis:sets in a Set of 600,000", after(elements, redis(["SADD", "set:grown", "a"]))
     names = [f"grown{n}" for n in range(30)]
-    yield "redis:keys DEL of 240 MB of strings", after((redis(["SET", name, value * 8]) for name in names), redis(["DEL", *names]))
-    patches = (web("PATCH", document, {str(n): value}) for n in range(400))
+    strings = EachRow(lambda: (redis(["SET", name, value * 8]) for name in names))
+    yield "redis:keys DEL of 240 MB of strings", after(strings, redis(["DEL", *names]))
+    patches = EachRow(lambda: (web("PATCH", document, {str(n): value}) for n in range(400)))
     yield "putKey over 400 MB", after(patches, web("PUT", document, {str(n): 1 for n in range(400)}))
-    patches = (web("PATCH", document, {f"{n}.{field}": 1 for field in range(many)}) for n in range(50))
+    patches = EachRow(lambda: (web("PATCH", document, {f"{n}.{field}": 1 for field in range(many)}) for n in range(50)))
     yield "putKey over 500,000 fields", after(patches, web("PUT", document, {}))
     elements = (web("POST", "/v1/collections/set/keys/long/ops", {"add": [f"{n}.{one:01000}" for one in range(many // 11)]}) for n in range(100))
     yield "getKey of a Set of 90 MB", after(elements, web("GET", "/v1/collections/set/keys/long", also=[413]))
@@ -118,14 +119,15 @@ def grown(shrink: int) -> Workloads:
         for route, read in reads.items():
             yield f"{route} of a grown {name}", first_few(read, SMALL_READ)
     indexed = {"tags": list(range(many // 10)), "text": value[:len(value) // 2]}
-    puts = (web("PUT", f"/v1/collections/indexed/keys/{n}", indexed) for n in range(500))
+    puts = EachRow(lambda: (web("PUT", f"/v1/collections/indexed/keys/{n}", indexed) for n in range(500)))
     deletes = [{"collection": "indexed", "key": str(n), "delete": True} for n in range(500)]
     yield "batch that deletes 250 MB of indexed values", after(puts, web("POST", "/v1/batch", {"operations": deletes}))
     # Each Yjs client inserts one string. A region compacts 64 updates.
     text = value[:len(value) // 5].encode()
-    updates = (b"\x01\x01" + varint(n) + b"\x00\x04\x01\x01t" + varint(len(text)) + text + b"\x00" for n in range(1, 71))
-    typing = (web("POST", "/v1/collections/text/keys/grown/ops", update, BYTES) for update in updates)
-    yield "deleteKey of a compacted text", after(typing, web("DELETE", "/v1/collections/text/keys/grown", also=[404]))
+    updates = [b"\x01\x01" + varint(n) + b"\x00\x04\x01\x01t" + varint(len(text)) + text + b"\x00" for n in range(1, 71)]
+    typing = [web("POST", "/v1/collections/text/keys/grown/ops", update, BYTES) for update in updates]
+    restore = web("POST", "/v1/collections/text/keys/grown/ops", {"restore": True}, also=[404])
+    yield "deleteKey of a compacted text", after([restore, *typing], web("DELETE", "/v1/collections/text/keys/grown", also=[404]))
     yield from repeated(many)
 
 
@@ -135,7 +137,7 @@ def repeated(many: int) -> Workloads:
         return web("POST", "/v1/batch", {"operations": [{"collection": collection, "key": "repeated", **one} for one in changes]})
 
     parts = [range(n * many, (n + 1) * many) for n in range(5)]
-    scalars = (batch("document", [{"patch": dict.fromkeys(part, 1)}]) for part in parts)
+    scalars = [batch("document", [{"patch": dict.fromkeys(part, 1)}]) for part in parts]
     objects = batch("document", ({"patch": {n: {} for n in part}} for part in parts))
     yield "batch that replaces 50,000 fields with objects", after(scalars, objects)
     recreation: list[dict[str, object]] = [{"delete": True}, {"patch": {"a": 1}}]
@@ -148,16 +150,26 @@ def repeated(many: int) -> Workloads:
 
 @dataclass
 class Prepared:
-    """A request whose `setup` is sent once, before latency is measured."""
+    """A request whose `setup` is sent before latency is measured. An iterator is sent only for the first row."""
 
-    setup: Iterator[Request]
+    setup: Iterable[Request]
     request: Request
 
     def __call__(self, node: Node) -> bool:
         return self.request(node)
 
 
-def after(setup: Iterator[Request], request: Request) -> Request:
+@dataclass
+class EachRow:
+    """A setup that is sent again for each row, because the request removes its data."""
+
+    steps: Callable[[], Iterator[Request]]
+
+    def __iter__(self) -> Iterator[Request]:
+        return self.steps()
+
+
+def after(setup: Iterable[Request], request: Request) -> Request:
     return Prepared(setup, first_few(request, SMALL_READ))
 
 
@@ -184,7 +196,7 @@ def in_sequence(first: Request, second: Request) -> Request:
 
 
 def may_fail(request: Request) -> Request:
-    """For a request that exceeds a limit. The error must be final, and the node must still serve reads."""
+    """For a request that can exceed a limit. It must get a result or its final error, and the node must still serve reads."""
     return lambda node: request(node) and SMALL_READ(node)
 
 
