@@ -17,6 +17,8 @@ BYTES = "application/octet-stream"
 # The sockets of the HTTP requests in progress, oldest first. Larger uploads are left out, because the node limits their wait.
 WAITING: list[socket.socket] = []
 RETRIES_MAX = 75
+# A WebSocket close frame with code 1013.
+RETRYABLE_CLOSE = re.compile(rb"\x88.\x03\xf5", re.DOTALL)
 RETRYING = threading.Event()
 LAST_RESPONSE = threading.local()
 
@@ -155,7 +157,9 @@ def websocket(path: str, message: bytes, reply_bytes: int) -> Request:
                     return rejected(status, path.encode())
                 length = bytes([0x80 | len(message)]) if len(message) < 126 else b"\xff" + len(message).to_bytes(8, "big")
                 stream.sendall(b"\x82" + length + bytes(4) + message)
-                return len(replies.read(reply_bytes)) == reply_bytes
+                received = replies.read(reply_bytes)
+                LAST_RESPONSE.is_retryable = RETRYABLE_CLOSE.search(received[-127:]) is not None
+                return len(received) == reply_bytes
         except ConnectionError:
             return False
 
