@@ -14,10 +14,8 @@ use tokio_util::sync::CancellationToken;
 use crate::disk_calls::Sampler;
 use crate::disk_health::DiskHealth;
 
-/// A takeover needs two samples. Health checks wait that long, and should get a response within 100 ms.
-const SAMPLE_EVERY: Duration = Duration::from_millis(25);
-/// An attempt to reserve the worker can delay other tasks, so attempts are rarer than samples.
-const RESERVE_EVERY: Duration = Duration::from_millis(100);
+/// A takeover needs two samples, which must fit into Raft's election timeout.
+const SAMPLE_EVERY: Duration = Duration::from_millis(100);
 const STOLEN_WITHIN: Duration = Duration::from_millis(10);
 
 #[derive(Default)]
@@ -57,7 +55,7 @@ pub async fn run(disk: DiskHealth, stop: CancellationToken) {
             }
             spare.is_reserved.store(false, SeqCst);
         }
-        stop.run_until_cancelled(tokio::time::sleep(RESERVE_EVERY))
+        stop.run_until_cancelled(tokio::time::sleep(SAMPLE_EVERY))
             .await;
     }
 }
