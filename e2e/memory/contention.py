@@ -18,7 +18,7 @@ from workloads import MIB, Prepared, Routes, Workloads
 
 # A node of 512 MiB allows a write 310 MiB.
 NEEDED_BYTES = 308 * MIB
-# The reservation of an allowance that suffices, with its margin. A write that is still waiting for memory shows a larger one.
+# The apply pool's reserved bytes once the largest allowance is granted. The value is higher while the write waits.
 GRANTED_BYTES = range(334 * MIB, 337 * MIB)
 ATTEMPTS_MAX = 5
 # `SADD` holds the elements of a Set as JSON. Escapes take six bytes there, but count as one towards the work limit.
@@ -45,7 +45,7 @@ def largest_write(routes: Routes, shrink: int, nodes: list[Node]) -> Workloads:
 
     def survive(node: Node) -> bool:
         """The catalog of `control` and its overview can leave too little memory for the write, so a rejection is a correct result."""
-        web(*routes["overview"])(node)
+        assert any(web(*routes["overview"])(node) for _ in range(ATTEMPTS_MAX)), "the overview was not served"
         with ThreadPoolExecutor(len(origins)) as threads:
             write = threads.submit(optional_write, node)
             await_allowance(write, node)

@@ -7,7 +7,7 @@ import json
 from collections.abc import Iterable, Iterator
 
 from nodes import Node
-from protocols import TIMEOUT_SECONDS, Request, redis, rejected, web, websocket
+from protocols import TIMEOUT_SECONDS, WHOLE_TEXT, Request, redis, rejected, web, websocket
 from workloads import SMALL_READ, EachRow, Prepared, Workloads, after, first_few, varint
 
 Operation = dict[str, object]
@@ -138,8 +138,8 @@ def leaves(shrink: int) -> Workloads:
 
 def tiny_items(shrink: int) -> Workloads:
     def connect(kind: int, payload: bytes) -> Request:
-        """A close frame is a valid reply. The node's greeting takes the first six bytes."""
-        return websocket("/live/text/tiny", bytes([0, kind]) + varint(len(payload)) + payload, 7)
+        """The node may reject the message as too large."""
+        return websocket("/live/text/tiny", bytes([0, kind]) + varint(len(payload)) + payload, WHOLE_TEXT, also=[1009])
 
     base = "/couch/revisions/tiny"
     empty = web("POST", f"{base}/_bulk_docs", {"docs": [{}] * (20_000 // shrink)})

@@ -7,7 +7,8 @@ import re
 import socket
 import threading
 import time
-from collections.abc import Callable, Container
+from collections.abc import Callable, Container, Iterator
+from typing import BinaryIO
 
 from nodes import Node
 
@@ -17,8 +18,10 @@ BYTES = "application/octet-stream"
 # The sockets of the HTTP requests in progress, oldest first. Larger uploads are left out, because the node limits their wait.
 WAITING: list[socket.socket] = []
 RETRIES_MAX = 75
-# A WebSocket close frame with code 1013.
-RETRYABLE_CLOSE = re.compile(rb"\x88.\x03\xf5", re.DOTALL)
+# A WebSocket opcode, and a close code.
+CLOSE, OVERLOADED = 8, 1013
+# The first bytes of a Yjs difference, and a request for the whole text.
+DIFFERENCE, WHOLE_TEXT = b"\x00\x01", b"\x00\x00\x01\x00"
 RETRYING = threading.Event()
 LAST_RESPONSE = threading.local()
 
@@ -144,23 +147,47 @@ def redis(*commands: list[object], also: bytes | None = None, final: bytes | Non
     return send
 
 
-def websocket(path: str, message: bytes, reply_bytes: int) -> Request:
-    """Sends one message, and reads `reply_bytes`."""
+def websocket(path: str, *messages: bytes, reply_bytes: int = 0, also: Container[int] = ()) -> Request:
+    """Sends Yjs messages, the last of which requests a difference of at least `reply_bytes`. The close codes in `also` count as served."""
     def send(node: Node) -> bool:
-        try:
-            with socket.create_connection(("127.0.0.1", node.port), TIMEOUT_SECONDS) as stream, stream.makefile("rb") as replies:
-                stream.sendall(f"GET {path} HTTP/1.1\r\nhost: 127.0.0.1\r\nconnection: upgrade\r\nupgrade: websocket\r\n"
-                               f"sec-websocket-version: 13\r\nsec-websocket-key: {'A' * 22}==\r\n\r\n".encode())
-                if not (line := replies.readline()):
-                    return False
-                if (status := int(line.split()[1])) != 101:
-                    return rejected(status, path.encode())
-                length = bytes([0x80 | len(message)]) if len(message) < 126 else b"\xff" + len(message).to_bytes(8, "big")
-                stream.sendall(b"\x82" + length + bytes(4) + message)
-                received = replies.read(reply_bytes)
-                LAST_RESPONSE.is_retryable = RETRYABLE_CLOSE.search(received[-127:]) is not None
-                return len(received) == reply_bytes
-        except ConnectionError:
-            return False
+        with contextlib.suppress(ConnectionError), contextlib.ExitStack() as held:
+            stream = held.enter_context(socket.create_connection(("127.0.0.1", node.port), TIMEOUT_SECONDS))
+            replies = held.enter_context(stream.makefile("rb"))
+            stream.sendall(f"GET {path} HTTP/1.1\r\nhost: 127.0.0.1\r\nconnection: upgrade\r\nupgrade: websocket\r\n"
+                           f"sec-websocket-version: 13\r\nsec-websocket-key: {'A' * 22}==\r\n\r\n".encode())
+            if not (head := list(iter(lambda: replies.readline().strip(), b""))):
+                return False
+            if (status := int(head[0].split()[1])) != 101:
+                return rejected(status, path.encode())
+            # A node can close the connection during a large upload.
+            with contextlib.suppress(ConnectionError):
+                for message in messages:
+                    length = bytes([0x80 | len(message)]) if len(message) < 126 else b"\xff" + len(message).to_bytes(8, "big")
+                    stream.sendall(b"\x82" + length + bytes(4) + message)
+            for opcode, payload in read_messages(replies):
+                if opcode == CLOSE:
+                    code = int.from_bytes(payload[:2], "big")
+                    assert code == OVERLOADED or code in also, f"{path}: {code} {payload[2:]!r}"
+                    LAST_RESPONSE.is_retryable = code == OVERLOADED
+                    return code in also
+                if payload.startswith(DIFFERENCE):
+                    return len(payload) >= reply_bytes
+        return False
 
     return send
+
+
+def read_messages(stream: BinaryIO) -> Iterator[tuple[int, bytes]]:
+    """The payload of each complete WebSocket message, with the opcode of its last frame."""
+    fragments: list[bytes] = []
+    while len(head := stream.read(2)) == 2:
+        length = head[1] if head[1] < 126 else int.from_bytes(stream.read(2 if head[1] == 126 else 8), "big")
+        if len(payload := stream.read(length)) < length:
+            return
+        if (opcode := head[0] & 15) >= CLOSE:
+            yield opcode, payload
+            continue
+        fragments.append(payload)
+        if head[0] & 0x80:
+            yield opcode, b"".join(fragments)
+            fragments = []

@@ -13,7 +13,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 from nodes import Node
-from protocols import BYTES, LAST_RESPONSE, RETRYING, Request, finished_job, redis, web, websocket
+from protocols import BYTES, LAST_RESPONSE, RETRYING, WHOLE_TEXT, Request, finished_job, redis, web, websocket
 
 Workloads = Iterator[tuple[str, Request]]
 Routes = dict[str, tuple[str, str]]
@@ -350,7 +350,7 @@ def texts(shrink: int) -> Workloads:
     update = b"\x01\x01\x01\x00\x04\x01\x01t" + varint(length) + b"x" * length + b"\x00"
     yield "operateOnKey of a text", web("POST", "/v1/collections/text/keys/t/ops", update, BYTES, also=[413])
     yield "getKey of a text", web("GET", "/v1/collections/text/keys/t?text=t")
-    yield "live", websocket("/live/text/t", b"\x00\x00\x01\x00", length)
+    yield "live", websocket("/live/text/t", WHOLE_TEXT, reply_bytes=length)
 
 
 def varint(number: int) -> bytes:
