@@ -37,8 +37,8 @@ def compact(value: object) -> bytes:
     return json.dumps(value, separators=(",", ":")).encode()
 
 
-def web(method: str, path: str, body: object = None, media: str = "application/json", also: Container[int] = ()) -> Request:
-    """`also` has the statuses of 400 and above that count as served."""
+def web(method: str, path: str, body: object = None, media: str = "application/json", also: Container[int] = (), is_filler: bool = False) -> Request:
+    """`also` has the statuses of 400 and above that count as served. `hang_up` ignores a filler, and so keeps a request that can count."""
     data = body if body is None or isinstance(body, bytes) else compact(body)
 
     def send(node: Node) -> bool:
@@ -46,7 +46,7 @@ def web(method: str, path: str, body: object = None, media: str = "application/j
         try:
             with contextlib.closing(connection), contextlib.ExitStack() as waiting:
                 connection.connect()
-                if len(data or b"") < 2 << 20:
+                if len(data or b"") < 2 << 20 and not is_filler:
                     WAITING.append(connection.sock)
                     waiting.callback(WAITING.remove, connection.sock)
                 # A node can respond and disconnect during a large upload.

@@ -19,7 +19,7 @@ Workloads = Iterator[tuple[str, Request]]
 Routes = dict[str, tuple[str, str]]
 CRATES = Path(__file__).parents[2] / "crates"
 MIB = 1 << 20
-SMALL_READ = web("GET", "/v1/collections/probe/keys/k", also=[404])
+SMALL_READ = web("GET", "/v1/collections/probe/keys/k", also=[404], is_filler=True)
 
 
 def routes_of(openapi: bytes) -> Routes:
