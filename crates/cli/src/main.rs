@@ -39,6 +39,7 @@ mod overview;
 mod progress;
 mod report;
 mod retry;
+mod runtime;
 mod target;
 mod transfer;
 mod verify;
@@ -50,9 +51,6 @@ use std::process::ExitCode;
 use arguments::Arguments;
 use failure::Failure;
 use kubectl::KubectlArguments;
-
-/// Unoptimized builds have large stack frames. Rust's default is 2 MiB.
-const THREAD_STACK_BYTES: usize = 8 << 20;
 
 fn main() -> ExitCode {
     atoll_node::enable_workers();
@@ -72,13 +70,7 @@ fn main() -> ExitCode {
 }
 
 fn run(threads: Option<usize>, work: impl Future<Output = Result<(), Failure>>) -> ExitCode {
-    let mut runtime = tokio::runtime::Builder::new_multi_thread();
-    runtime.enable_all().thread_name("atoll");
-    runtime.thread_stack_size(THREAD_STACK_BYTES);
-    if let Some(threads) = threads {
-        runtime.worker_threads(threads);
-    }
-    let runtime = match runtime.build() {
+    let runtime = match runtime::builder(threads).build() {
         Ok(runtime) => runtime,
         Err(error) => return Failure::new(error.to_string()).report(),
     };
