@@ -148,7 +148,14 @@ def redis(*commands: list[object], also: bytes | None = None, final: bytes | Non
 
 
 def websocket(path: str, *messages: bytes, reply_bytes: int = 0, also: Container[int] = ()) -> Request:
-    """Sends Yjs messages, the last of which requests a difference of at least `reply_bytes`. The close codes in `also` count as served."""
+    """Sends Yjs messages, the last of which requests a difference of at least `reply_bytes`. The close codes in `also` count as served.
+
+    A node can send that difference before it closes the connection for an earlier update, so the request is then repeated once.
+    """
+    def frame(message: bytes) -> bytes:
+        length = bytes([0x80 | len(message)]) if len(message) < 126 else b"\xff" + len(message).to_bytes(8, "big")
+        return b"\x82" + length + bytes(4) + message
+
     def send(node: Node) -> bool:
         with contextlib.suppress(ConnectionError), contextlib.ExitStack() as held:
             stream = held.enter_context(socket.create_connection(("127.0.0.1", node.port), TIMEOUT_SECONDS))
@@ -162,8 +169,8 @@ def websocket(path: str, *messages: bytes, reply_bytes: int = 0, also: Container
             # A node can close the connection during a large upload.
             with contextlib.suppress(ConnectionError):
                 for message in messages:
-                    length = bytes([0x80 | len(message)]) if len(message) < 126 else b"\xff" + len(message).to_bytes(8, "big")
-                    stream.sendall(b"\x82" + length + bytes(4) + message)
+                    stream.sendall(frame(message))
+            may_be_rejected = messages[0].startswith(DIFFERENCE)
             for opcode, payload in read_messages(replies):
                 if opcode == CLOSE:
                     code = int.from_bytes(payload[:2], "big")
@@ -171,7 +178,11 @@ def websocket(path: str, *messages: bytes, reply_bytes: int = 0, also: Container
                     LAST_RESPONSE.is_retryable = code == OVERLOADED
                     return code in also
                 if payload.startswith(DIFFERENCE):
-                    return len(payload) >= reply_bytes
+                    if not may_be_rejected:
+                        return len(payload) >= reply_bytes
+                    may_be_rejected = False
+                    with contextlib.suppress(ConnectionError):
+                        stream.sendall(frame(messages[-1]))
         return False
 
     return send

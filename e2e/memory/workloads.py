@@ -144,7 +144,7 @@ def repeated(many: int) -> Workloads:
     yield "batch that recreates one Document", first_few(batch("document", recreation * (many // 2)), SMALL_READ)
     additions = (batch("map", [{"ops": {"add": {"f": list(part)}}}]) for part in parts)
     yield "batch that adds to one set field", after(additions, batch("map", ({"ops": {"add": {"f": [n]}}} for n in parts[0])))
-    removals = (batch("map", [{"ops": {"remove": {"f": list(part)}}}]) for part in parts)
+    removals = EachRow(lambda: (batch("map", [{"ops": {verb: {"f": list(part)}}}]) for verb in ("add", "remove") for part in parts))
     yield "batch that deletes one emptied key", after(removals, batch("map", ({"delete": True} for _ in parts[0])))
 
 
