@@ -31,9 +31,9 @@ mod tests {
     #[test]
     fn light_work_does_not_keep_the_threads_of_a_burst_alive() {
         const BURST: usize = 64;
-        let (stop, stopped) = mpsc::channel();
+        let (stop, stopped) = mpsc::sync_channel(BURST);
         let mut builder = builder(Some(1));
-        builder.on_thread_stop(move || stop.send(()).unwrap_or_default());
+        builder.on_thread_stop(move || stop.try_send(()).unwrap_or_default());
         let runtime = builder.build().unwrap();
         let barrier = Arc::new(Barrier::new(BURST + 1));
         for barrier in std::iter::repeat_n(Arc::clone(&barrier), BURST) {
