@@ -137,9 +137,9 @@ def leaves(shrink: int) -> Workloads:
 
 
 def tiny_items(shrink: int) -> Workloads:
-    def connect(kind: int, payload: bytes) -> Request:
+    def connect(kind: int, payload: bytes, reply_bytes: int = 0) -> Request:
         """The node may reject the message as too large."""
-        return websocket("/live/text/tiny", bytes([0, kind]) + varint(len(payload)) + payload, WHOLE_TEXT, also=[1009])
+        return websocket("/live/text/tiny", bytes([0, kind]) + varint(len(payload)) + payload, WHOLE_TEXT, reply_bytes=reply_bytes, also=[1009])
 
     base = "/couch/revisions/tiny"
     empty = web("POST", f"{base}/_bulk_docs", {"docs": [{}] * (20_000 // shrink)})
@@ -147,7 +147,7 @@ def tiny_items(shrink: int) -> Workloads:
     yield "couch:{database} DELETE with empty documents", web("DELETE", base, also=[404])
     ranges, clients = varint(63) + b"".join(bytes([2 * n, 1]) for n in range(63)), 124_000 // shrink
     deletes = b"\x00" + varint(clients) + b"".join(varint(clients - n) + ranges for n in range(clients))
-    yield "live difference with many deleted ranges", connect(1, deletes)
+    yield "live difference with many deleted ranges", connect(1, deletes, len(deletes))
     clients = 3_600_000 // shrink
     yield "live state vector of many clients", connect(0, varint(clients) + b"".join(varint(clients - n) + b"\x01" for n in range(clients)))
 

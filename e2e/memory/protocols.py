@@ -150,7 +150,7 @@ def redis(*commands: list[object], also: bytes | None = None, final: bytes | Non
 def websocket(path: str, *messages: bytes, reply_bytes: int = 0, also: Container[int] = ()) -> Request:
     """Sends Yjs messages, the last of which requests a difference of at least `reply_bytes`. The close codes in `also` count as served.
 
-    A node can send that difference before it closes the connection for an earlier update, so the request is then repeated once.
+    A node writes an update after it has answered later messages, so the request is repeated while the difference is too short.
     """
     def frame(message: bytes) -> bytes:
         length = bytes([0x80 | len(message)]) if len(message) < 126 else b"\xff" + len(message).to_bytes(8, "big")
@@ -170,7 +170,7 @@ def websocket(path: str, *messages: bytes, reply_bytes: int = 0, also: Container
             with contextlib.suppress(ConnectionError):
                 for message in messages:
                     stream.sendall(frame(message))
-            may_be_rejected = messages[0].startswith(DIFFERENCE)
+            attempts = 1
             for opcode, payload in read_messages(replies):
                 if opcode == CLOSE:
                     code = int.from_bytes(payload[:2], "big")
@@ -178,9 +178,10 @@ def websocket(path: str, *messages: bytes, reply_bytes: int = 0, also: Container
                     LAST_RESPONSE.is_retryable = code == OVERLOADED
                     return code in also
                 if payload.startswith(DIFFERENCE):
-                    if not may_be_rejected:
+                    if len(payload) >= reply_bytes or attempts == RETRIES_MAX:
                         return len(payload) >= reply_bytes
-                    may_be_rejected = False
+                    attempts += 1
+                    time.sleep(0.2)
                     with contextlib.suppress(ConnectionError):
                         stream.sendall(frame(messages[-1]))
         return False
