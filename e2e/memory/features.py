@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import itertools
 import json
+import time
 from collections.abc import Iterable, Iterator
 
 from nodes import Node
@@ -138,8 +139,14 @@ def leaves(shrink: int) -> Workloads:
 
 def tiny_items(shrink: int) -> Workloads:
     def connect(kind: int, payload: bytes, reply_bytes: int = 0) -> Request:
-        """The node may reject the message as too large."""
-        return websocket("/live/text/tiny", bytes([0, kind]) + varint(len(payload)) + payload, WHOLE_TEXT, reply_bytes=reply_bytes, also=[1009])
+        """Each client has its own text. The node may reject the message as too large, but the text must stay readable."""
+        message = bytes([0, kind]) + varint(len(payload)) + payload
+
+        def send(node: Node) -> bool:
+            path = f"/live/text/tiny{time.time_ns()}"
+            return websocket(path, message, WHOLE_TEXT, reply_bytes=reply_bytes, also=[1009])(node) and websocket(path, WHOLE_TEXT)(node)
+
+        return send
 
     base = "/couch/revisions/tiny"
     empty = web("POST", f"{base}/_bulk_docs", {"docs": [{}] * (20_000 // shrink)})
