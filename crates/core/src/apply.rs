@@ -7,10 +7,11 @@ mod bulk;
 mod clearing;
 mod deferral;
 mod recreation;
+mod slice;
 
-pub use self::clearing::Clearing;
-pub use self::deferral::Deferral;
 pub use self::recreation::ClearedObjects;
+pub(crate) use self::slice::{Effect, PATH_OVERHEAD_BYTES};
+pub use self::slice::{NewSlice, Slice, Survivors, slot_share};
 use crate::conflict::{self, Seen};
 use crate::content::{Class, Content};
 use crate::counter::{Discount, Floor, Fraction, Position};
@@ -75,6 +76,7 @@ pub fn discount<S: WriteState>(state: &mut S, entry: &Entry) -> Result<(), S::Er
                 key: operation.key.clone(),
                 path: path.clone(),
             };
+            state.apply_deferred(&at)?;
             let mut slot = state.slot(&at)?;
             slot.counter.discount(Discount {
                 replica: entry.version_dot().replica,
@@ -90,6 +92,18 @@ pub fn discount<S: WriteState>(state: &mut S, entry: &Entry) -> Result<(), S::Er
         }
     }
     Ok(())
+}
+
+/// Makes a slot that was read from a page ready to be changed.
+pub(crate) fn slot_to_change<S: WriteState>(
+    state: &mut S,
+    at: &SlotName,
+    read: Slot,
+) -> Result<Slot, S::Error> {
+    if state.apply_deferred(at)? {
+        return state.slot(at);
+    }
+    Ok(read)
 }
 
 /// One operation within its entry.
@@ -122,11 +136,11 @@ impl EntryWrite<'_> {
             let slot = state.slot(&root)?;
             self.put_with_trace(state, &root, slot)?;
         }
-        if let Some(fresh) = state.defer(*self, index)? {
+        if let Some(fresh) = self.defer_removals(state, index)? {
             return Ok(conflicts + fresh);
         }
         if self.operation.writes.len() >= BULK_INSERTS_MIN.min(state.bulk_deletes_min()) {
-            return Ok(conflicts + self.apply_many(state, index)?);
+            return Ok(conflicts + self.apply_many(state, self.operation.writes.stream(), index)?);
         }
         for write in self.operation.writes.stream() {
             conflicts += self.apply_one(state, &write, index)?;
@@ -142,6 +156,7 @@ impl EntryWrite<'_> {
     ) -> Result<usize, S::Error> {
         let mut conflicts = 0;
         let at = self.operation.slot(write.path());
+        state.apply_deferred(&at)?;
         match write {
             SlotWrite::Assign { clear, .. } => {
                 conflicts += self.assign(state, &at, self.version(write))?;
@@ -248,7 +263,7 @@ impl EntryWrite<'_> {
     }
 
     /// Whether this write has seen the version `dot`. A later write of the same entry has.
-    fn has_seen(&self, dot: Dot) -> bool {
+    pub(crate) fn has_seen(&self, dot: Dot) -> bool {
         dot == self.entry.version_dot() || self.context().covers(dot)
     }
 
@@ -295,16 +310,6 @@ impl EntryWrite<'_> {
         Ok(())
     }
 
-    fn clear_below<S: WriteState>(&self, state: &mut S, at: &SlotName) -> Result<(), S::Error> {
-        let page = state.page_below(at, None)?;
-        if state.defer_clearing(*self, at, &page)? {
-            return Ok(());
-        }
-        self.change_below(state, at, page, |state, below, slot| {
-            self.supersede(state, below, slot)
-        })
-    }
-
     /// Changes the slots below `at` in which this write has seen a version, with one page in memory. `page` is the first.
     fn change_below<S: WriteState>(
         &self,
@@ -315,9 +320,10 @@ impl EntryWrite<'_> {
     ) -> Result<(), S::Error> {
         loop {
             state.spend(write_work(self.operation, page.slots.len()));
-            for (path, mut slot) in page.slots {
+            for (path, slot) in page.slots {
                 if slot.siblings.iter().any(|v| self.has_seen(v.dot)) {
                     let below = self.operation.slot(&path);
+                    let mut slot = slot_to_change(state, &below, slot)?;
                     change(state, &below, &mut slot)?;
                     state.put_slot(&below, slot);
                     state.release_memory()?;

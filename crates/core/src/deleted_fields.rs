@@ -5,16 +5,21 @@
 //! second delete would make the hidden and the shown version equal again. A delete counts only in its causal past, so
 //! the counts do not depend on arrival order.
 //!
-//! Counting rewrites the fields. The origin therefore asks for it only if a write can still be concurrent with one of them.
+//! Counting rewrites the fields. The origin therefore asks for it only if a write can still be concurrent with one of them, and
+//! [slices](crate::apply::Slice) do it for large objects.
 
+use crate::apply::{Effect, EntryWrite, NewSlice, PATH_OVERHEAD_BYTES, Survivors, slot_to_change};
 use crate::content::Content;
 use crate::entry::{Entry, Operation};
 use crate::extent::write_work;
 use crate::level::Level;
 use crate::path::Path;
-use crate::slot::Version;
-use crate::state::{ReadState, WriteState};
+use crate::slot::{Slot, Version};
+use crate::state::{ReadState, SlotName, SlotPage, WriteState};
 use crate::version_vector::VersionVector;
+
+/// Of the objects that one slice names. Stored bytes depend on this number.
+const SLICE_BYTES: usize = 2048;
 
 /// Chooses the deletes to count, at the origin of an entry whose slots are written. Every future write has seen `stable`.
 /// Without such a vector, all deletes are counted.
@@ -35,7 +40,10 @@ pub fn choose<S: ReadState>(
             let slot = state.slot(&operation.slot(&path))?;
             let is_stable =
                 stable.is_some_and(|stable| slot.history.iter().all(|end| stable.covers(end.last)));
-            operation.merging.counts_deletes |= !is_stable || operation.context.is_some();
+            if !is_stable || operation.context.is_some() {
+                operation.merging.counts_deletes = true;
+                break;
+            }
         }
     }
     Ok(())
@@ -49,9 +57,7 @@ pub fn choose<S: ReadState>(
 pub fn count<S: WriteState>(state: &mut S, entry: &Entry) -> Result<(), S::Error> {
     for operation in &entry.operations {
         if operation.merging.counts_deletes && !state.is_void(entry, operation) {
-            for path in deleted_objects(operation) {
-                count_below(state, entry, operation, &path)?;
-            }
+            count_operation(state, EntryWrite { entry, operation })?;
         }
     }
     Ok(())
@@ -69,35 +75,90 @@ pub(crate) fn least_deleted<'a>(
     versions.filter(move |v| v.provenance.deletes == fewest || (is_mark(v) && !hides_marks))
 }
 
+/// Counts the deletes of those `objects` that enclose a slot. Returns whether the slot has changed.
+pub(crate) fn count_in(
+    write: EntryWrite<'_>,
+    objects: &[Path],
+    path: &Path,
+    slot: &mut Slot,
+) -> bool {
+    let deletes = objects.iter().filter(|object| encloses(object, path));
+    let deletes = u32::try_from(deletes.count()).unwrap_or(u32::MAX);
+    let mut has_changed = false;
+    for version in &mut slot.siblings {
+        if deletes > 0 && write.has_seen(version.dot) {
+            version.provenance.deletes = version.provenance.deletes.saturating_add(deletes);
+            has_changed = true;
+        }
+    }
+    has_changed
+}
+
+fn count_operation<S: WriteState>(state: &mut S, write: EntryWrite<'_>) -> Result<(), S::Error> {
+    let (mut objects, mut room) = (deleted_objects(write.operation), write.room(state));
+    for position in 0..objects.len() {
+        let at: SlotName = write.operation.slot(&objects[position]);
+        let page: SlotPage = state.page_below(&at, None)?;
+        if room.is_exceeded_by(state, &at, &page)? && state.may_defer(write)? {
+            objects[position..].sort_unstable();
+            let mut slices = slices(write, &objects[position..]);
+            return state.defer(write, &mut slices, Survivors::new(false));
+        }
+        count_below(state, write, &at, page)?;
+    }
+    Ok(())
+}
+
+/// `page` is the first one below the object `at`.
 fn count_below<S: WriteState>(
     state: &mut S,
-    entry: &Entry,
-    operation: &Operation,
-    object: &Path,
+    write: EntryWrite<'_>,
+    at: &SlotName,
+    mut page: SlotPage,
 ) -> Result<(), S::Error> {
-    let context = operation.context.as_ref().unwrap_or(&entry.dependencies);
-    let is_seen = |v: &Version| v.dot == entry.version_dot() || context.covers(v.dot);
-    let (at, mut after) = (operation.slot(object), None::<Path>);
     loop {
-        let page = state.page_below(&at, after.as_ref())?;
-        state.spend(write_work(operation, page.slots.len()));
-        for (path, mut slot) in page.slots {
-            if slot.siblings.iter().any(is_seen) {
-                for version in &mut slot.siblings {
-                    version.provenance.deletes = version
-                        .provenance
-                        .deletes
-                        .saturating_add(u32::from(is_seen(version)));
-                }
-                state.put_slot(&operation.slot(&path), slot);
+        state.spend(write_work(write.operation, page.slots.len()));
+        for (path, slot) in page.slots {
+            if slot.siblings.iter().any(|v| write.has_seen(v.dot)) {
+                let field: SlotName = at.at(path);
+                let mut slot: Slot = slot_to_change(state, &field, slot)?;
+                count_in(
+                    write,
+                    std::slice::from_ref(&at.path),
+                    &field.path,
+                    &mut slot,
+                );
+                state.put_slot(&field, slot);
                 state.release_memory()?;
             }
         }
-        if page.next.is_none() {
+        let Some(after) = page.next else {
             return Ok(());
-        }
-        after = page.next;
+        };
+        page = state.page_below(at, Some(&after))?;
     }
+}
+
+/// The slices that count the deletes of these sorted objects.
+fn slices(write: EntryWrite<'_>, mut objects: &[Path]) -> impl Iterator<Item = NewSlice> {
+    std::iter::from_fn(move || {
+        let first: &Path = objects.first()?;
+        let (mut named, mut last, mut bytes) = (Vec::<Path>::new(), first, 0_usize);
+        while bytes < SLICE_BYTES
+            && let Some(object) = objects.split_off_first()
+        {
+            if !encloses(last, object) {
+                last = object;
+            }
+            bytes += PATH_OVERHEAD_BYTES + object.as_bytes().len();
+            named.push(object.clone());
+        }
+        Some(write.slice(first.clone(), last.clone(), Effect::Count(named)))
+    })
+}
+
+fn encloses(object: &Path, path: &Path) -> bool {
+    path != object && path.as_bytes().starts_with(object.as_bytes())
 }
 
 /// The objects that an operation deletes, or replaces with a value.

@@ -13,6 +13,8 @@ use crate::allowance::Allowance;
 use crate::content::Content;
 use crate::counter::Fraction;
 use crate::entry::{Entry, Merging, Operation, SETTLED_WRITE_BYTES, SlotWrite};
+use crate::intent::PARTS_MAX;
+use crate::level::Level;
 use crate::path::Path;
 use crate::rejection::Rejection;
 use crate::slot::{Slot, Version};
@@ -184,6 +186,13 @@ pub fn check_versions<S: ReadState>(
     let narrowed = entry.operations.iter().filter(|o| o.context.is_some());
     for (operation, write) in narrowed.flat_map(|o| o.writes.stream().map(move |write| (o, write)))
     {
+        // The removals of a large key replace versions, and reading each of its slots again would delay other writes.
+        if write.deletes()
+            && entry.level >= Level::BULK_DELETES
+            && operation.writes.len() > PARTS_MAX
+        {
+            continue;
+        }
         let slot = state.slot(&SlotName {
             collection: operation.collection.clone(),
             key: operation.key.clone(),

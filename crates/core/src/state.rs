@@ -1,7 +1,7 @@
 //! What apply reads and writes: slots, their history, the ledger. The store implements it over RocksDB,
 //! tests and the simulator over a map.
 
-use crate::apply::EntryWrite;
+use crate::apply::{EntryWrite, NewSlice, Survivors};
 use crate::content::Class;
 use crate::entry::{Entry, Operation, SlotWrite};
 use crate::ids::{CollectionName, Dot, Key};
@@ -284,30 +284,38 @@ pub trait WriteState: ReadState {
         Ok(vec![false; paths.len()])
     }
 
-    /// Precedes the slot writes of every operation. The store may take them over with a [`Deferral`](crate::apply::Deferral), and then
-    /// returns the number of new ledger rows. `index` is as in [`EntryWrite::apply`].
+    /// The number of slots from which a delete is split into [slices](crate::apply::Slice). `None` if the store keeps no slices.
+    fn deferred_deletes_min(&self) -> Option<usize> {
+        None
+    }
+
+    /// Whether the store accepts slices of this operation. If so, slots that were read before must be read again.
+    ///
+    /// # Errors
+    /// When the storage fails.
+    fn may_defer(&mut self, _write: EntryWrite<'_>) -> Result<bool, Self::Error> {
+        Ok(false)
+    }
+
+    /// Stores slices, after [`WriteState::may_defer`]. From then on, reads show the slots as if the slices were applied.
     ///
     /// # Errors
     /// When the storage fails.
     fn defer(
         &mut self,
         _write: EntryWrite<'_>,
-        _index: &mut u32,
-    ) -> Result<Option<usize>, Self::Error> {
-        Ok(None)
+        _slices: &mut dyn Iterator<Item = NewSlice>,
+        _survivors: Survivors,
+    ) -> Result<(), Self::Error> {
+        Ok(())
     }
 
-    /// Precedes the clearing of the slots below `at`, whose first `page` has been read. Returns whether the store has taken that
-    /// over with a [`Clearing`](crate::apply::Clearing).
+    /// Applies the slices of one slot, and must precede the read for any change below a root. Returns whether there were any. The store
+    /// has then [released memory](WriteState::release_memory).
     ///
     /// # Errors
     /// When the storage fails.
-    fn defer_clearing(
-        &mut self,
-        _write: EntryWrite<'_>,
-        _at: &SlotName,
-        _page: &SlotPage,
-    ) -> Result<bool, Self::Error> {
+    fn apply_deferred(&mut self, _at: &SlotName) -> Result<bool, Self::Error> {
         Ok(false)
     }
 

@@ -144,7 +144,7 @@ impl<S: ReadState> Keyed<'_, S> {
             .insert(self.root.clone(), known);
     }
 
-    /// Includes the pending operation. That waits for the key's next intent, before which the store finishes a deferred delete.
+    /// Includes the pending operation. That waits for the key's next intent, which may never come.
     fn updated_summary(&self) -> Result<Option<Summary>, Failure<S::Error>> {
         let known: Option<Known> = self
             .extent

@@ -11,7 +11,7 @@ use crate::node::LocalRegion;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Proposes one slice at a time, so that other writes run in between.
+/// Proposes one step at a time, so that other writes run in between.
 pub(crate) async fn drive(inner: Arc<LocalRegion>) {
     loop {
         chores::rest(POLL_INTERVAL).await;

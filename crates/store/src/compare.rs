@@ -32,8 +32,9 @@ use crate::engine::{Family, Read};
 use crate::error::StoreError;
 use crate::part::{self, Part, Size};
 use crate::records::difference::Difference;
-use crate::records::{deferred, slot, slot_key};
+use crate::records::{slot, slot_key};
 use crate::transaction::Transaction;
+use crate::visible::Visible;
 use crate::{footprint, log, query};
 
 /// Above every slot's key.
@@ -154,53 +155,17 @@ impl Records {
     /// # Errors
     /// When they cannot be read.
     pub fn read(read: &dyn Read, from: Bytes, to: Bytes) -> Result<Records, StoreError> {
-        let part = Part::read_uncached(read, Family::State, &from, &to, CHUNK)?;
+        // The vector already covers the deferred deletes.
+        let part = Part::read_uncached(&Visible::new(read)?, Family::State, &from, &to, CHUNK)?;
         let (keys, values) = part.pairs.into_iter().unzip();
         let vector = (&query::applied(read)?.vector).into();
-        let mut records = Records {
+        Ok(Records {
             from,
             to: part.next.unwrap_or(to),
             vector,
             keys,
             values,
-        };
-        if deferred::exist(read)? {
-            records.apply_deferred(read)?;
-        }
-        Ok(records)
-    }
-
-    /// Applies the slices of deferred deletes in memory, because the vector already covers them.
-    fn apply_deferred(&mut self, read: &dyn Read) -> Result<(), StoreError> {
-        let (stored, end) = (self.clone().decode()?, deferred::slice_key(&self.to));
-        let (mut excerpt, one) = (
-            stored.clone().with_fixed_slots(),
-            Size {
-                records: 1,
-                ..CHUNK
-            },
-        );
-        let mut next = Some(Bytes::from(deferred::slice_key(&self.from)));
-        while let Some(from) = next {
-            let part = Part::read_uncached(read, Family::Meta, &from, deferred::END, one)?;
-            let Some((key, frame)) = part.pairs.first() else {
-                break;
-            };
-            let entry = &wire::decode_entry(frame)?;
-            for operation in &entry.operations {
-                let Ok(()) = EntryWrite { entry, operation }.apply_slice(&mut excerpt);
-            }
-            next = part.next.filter(|_| key[..] < end[..]);
-        }
-        for (key, value) in self.keys.iter().zip(&mut self.values) {
-            if let Some(changed) = excerpt.get(key)
-                && !changed.is_damaged
-                && stored.get(key) != Some(changed)
-            {
-                *value = slot::encode_checked(changed).into();
-            }
-        }
-        Ok(())
+        })
     }
 
     /// The same without its slots.

@@ -10,7 +10,6 @@ use crate::query::Slots;
 pub use crate::records::ledger_values::ResolvingWrite;
 use crate::records::{ledger_row, ledger_values};
 use crate::transaction::Transaction;
-use crate::visible::Visible;
 
 /// Orders the rows of all kinds, identically in every region.
 #[must_use]
@@ -79,8 +78,7 @@ pub fn resolution(read: &dyn Read, id: ConflictId) -> Result<Option<Resolution>,
 /// # Errors
 /// When the state cannot be read.
 pub fn slots_along(read: &dyn Read, at: &SlotName) -> Result<Slots, StoreError> {
-    let visible = Visible::new(read)?;
-    let (state, mut paths) = (Transaction::new(&visible, 0), at.path.above());
+    let (state, mut paths) = (Transaction::new(read, 0), at.path.above());
     paths.push(at.path.clone());
     paths.sort();
     let mut slots = Slots::new();

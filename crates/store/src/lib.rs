@@ -37,6 +37,7 @@ pub mod lookup;
 pub mod mixed;
 mod part;
 pub mod placement;
+mod preview;
 pub mod query;
 pub mod raft_log;
 pub mod records;

@@ -1,6 +1,6 @@
 //! The state as Redis' commands read it ([`atoll_core::types::mixed`]).
 
-use std::cell::{Cell, OnceCell};
+use std::cell::Cell;
 
 use bytes::Bytes;
 
@@ -13,10 +13,10 @@ use atoll_core::view::Lens;
 use atoll_core::{Allowance, CollectionName, DataType, Path, Slot};
 
 use crate::engine::{Decoded, Family, Read, Streaming};
-use crate::records::deferred::Deferred;
+use crate::preview::Preview;
 use crate::records::index::Index;
 use crate::records::{slot, slot_key};
-use crate::transaction::{PAGE_BYTES, Transaction};
+use crate::transaction::Transaction;
 use crate::{Catalog, StoreError};
 
 /// One instant of a region.
@@ -26,7 +26,8 @@ pub struct Space<'a> {
     failure: Cell<Option<StoreError>>,
     removed: Extent,
     allowance: Allowance,
-    deferred: OnceCell<Deferred>,
+    /// Only for stored slots, because a transaction has its own.
+    preview: Preview,
     /// Set during [`Keyspace::streaming`].
     is_streaming: Cell<bool>,
 }
@@ -47,7 +48,7 @@ impl<'a> Space<'a> {
             catalog,
             failure: Cell::default(),
             removed: Extent::default(),
-            deferred: OnceCell::new(),
+            preview: Preview::default(),
         }
     }
 
@@ -69,7 +70,7 @@ impl<'a> Space<'a> {
             catalog,
             failure: Cell::default(),
             removed: Extent::default(),
-            deferred: OnceCell::new(),
+            preview: Preview::default(),
         }
     }
 
@@ -127,39 +128,13 @@ impl<'a> Space<'a> {
         })
     }
 
-    fn deferred(&self) -> Outcome<&Deferred> {
-        if let Some(known) = self.deferred.get() {
-            return Ok(known);
+    fn final_slot(&self, read: &dyn Read, at: &SlotName) -> Result<Slot, StoreError> {
+        let mut slot: Slot = stored_slot(read, at)?;
+        // The removal of a string is never deferred.
+        if Kind::of(&at.path) != Some(Kind::String) {
+            self.preview.apply(read, at, &mut slot)?;
         }
-        let found = self.noted(match self.state {
-            State::Stored(read) => Deferred::read(read),
-            State::Applying(tx) => tx.deferred(),
-        })?;
-        Ok(self.deferred.get_or_init(|| found))
-    }
-
-    /// One page of the visible slots below `at`, if its key has a deferred delete.
-    fn survivors(&self, at: &SlotName, after: &Path) -> Outcome<Option<SlotPage>> {
-        let Some(delete) = self.deferred()?.of(at) else {
-            return Ok(None);
-        };
-        let mut paths = self.noted(delete.visible_paths().map_err(StoreError::from))?;
-        paths.retain(|path| path > after && path.as_bytes().starts_with(at.path.as_bytes()));
-        let (mut slots, mut bytes) = (Vec::new(), 0_usize);
-        for path in paths {
-            let slot = self.slot(&at.at(path.clone()))?;
-            bytes += slot.held_bytes();
-            if !slot.is_empty() {
-                slots.push((path.clone(), slot));
-            }
-            if bytes >= PAGE_BYTES {
-                return Ok(Some(SlotPage {
-                    slots,
-                    next: Some(path),
-                }));
-            }
-        }
-        Ok(Some(SlotPage { slots, next: None }))
+        Ok(slot)
     }
 
     fn index(&self, collection: &CollectionName) -> Outcome<&Index> {
@@ -190,14 +165,9 @@ impl Keyspace for Space<'_> {
     }
 
     fn slot(&self, at: &SlotName) -> Outcome<Slot> {
-        // The removal of a string is never deferred.
-        let may_be_hidden = !at.path.is_root() && Kind::of(&at.path) != Some(Kind::String);
-        if may_be_hidden && self.deferred()?.hides(at) {
-            return Ok(Slot::default());
-        }
         self.noted(match self.state {
-            State::Stored(read) if self.is_streaming.get() => stored_slot(&Streaming(read), at),
-            State::Stored(read) => stored_slot(read, at),
+            State::Stored(read) if self.is_streaming.get() => self.final_slot(&Streaming(read), at),
+            State::Stored(read) => self.final_slot(read, at),
             State::Applying(tx) => tx.slot(at),
         })
     }
@@ -250,25 +220,10 @@ impl Keyspace for Space<'_> {
     }
 
     fn each_below(&self, root: &SlotName, visit: &mut dyn FnMut(Path, Slot)) -> Outcome<usize> {
-        if self.deferred()?.of(root).is_none() {
-            return self.through_transaction(|tx| tx.each_below(root, visit));
-        }
-        let (mut next, mut count) = (Some(root.path.clone()), 0_usize);
-        while let Some(after) = next {
-            let page = self.page_below(root, &after)?;
-            count += page.slots.len();
-            for (path, slot) in page.slots {
-                visit(path, slot);
-            }
-            next = page.next;
-        }
-        Ok(count)
+        self.through_transaction(|tx| tx.each_below(root, visit))
     }
 
     fn page_below(&self, root: &SlotName, after: &Path) -> Outcome<SlotPage> {
-        if let Some(page) = self.survivors(root, after)? {
-            return Ok(page);
-        }
         // Only a scan that includes the root fills the record cache.
         if matches!(self.state, State::Stored(_)) && *after == root.path {
             let page: SlotPage = self.through_transaction(|tx| tx.page_below(root, None))?;

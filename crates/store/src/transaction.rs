@@ -44,7 +44,7 @@ use bytes::Bytes;
 
 use std::sync::Arc;
 
-use atoll_core::apply::{ClearedObjects, EntryWrite};
+use atoll_core::apply::{ClearedObjects, EntryWrite, NewSlice, Survivors};
 use atoll_core::content::Content;
 use atoll_core::drops::Drops;
 use atoll_core::entry::Scope;
@@ -73,6 +73,7 @@ pub(crate) use self::spill::{ITEM_BYTES, Limits};
 use crate::catalog::Catalog;
 use crate::engine::{Batch, Direction, Family, Read, flow};
 use crate::error::StoreError;
+use crate::preview::Preview;
 use crate::records::ledger_row::{self, KeptRow};
 use crate::records::{inline_history, slot_key, superseded};
 
@@ -103,6 +104,9 @@ pub(crate) struct Transaction<'a> {
     pub(crate) deferred_deletes_min: usize,
     /// `false` spares each write the lookup of deferred deletes.
     pub(crate) may_have_deferred: bool,
+    preview: Preview,
+    /// What the current entry has spent on applying the slices of single slots.
+    single_slice_bytes: usize,
     /// The bytes of history that a slot may hold. 0 before level 10.
     pub(crate) inline_history_max: usize,
     /// Whether long lists of discounts move into separate records. From level 10.
@@ -167,6 +171,8 @@ impl<'a> Transaction<'a> {
             bulk_deletes_min: BULK_DELETES_MIN,
             deferred_deletes_min: usize::MAX,
             may_have_deferred: true,
+            preview: Preview::default(),
+            single_slice_bytes: 0,
             inline_history_max: 0,
             moves_discounts: false,
             spent: Cell::new(0),
@@ -230,6 +236,7 @@ impl<'a> Transaction<'a> {
     /// Starts an entry: what follows can be rolled back.
     pub(crate) fn begin(&mut self) {
         self.forbid_rollback();
+        self.single_slice_bytes = 0;
         self.hidden_increments.clear();
         self.mixed.clear();
         self.values.fresh.clear();
@@ -255,6 +262,7 @@ impl<'a> Transaction<'a> {
 
     /// Takes back everything since [`Transaction::begin`].
     pub(crate) fn roll_back(&mut self) {
+        self.single_slice_bytes = 0;
         self.values.fresh.clear();
         self.mixed.clear();
         self.replaced.clear();
@@ -304,6 +312,14 @@ impl<'a> Transaction<'a> {
     pub(crate) fn forget_entry(&mut self, dot: Dot) {
         self.entries.get_mut().remove(dot);
         self.list_additions.take();
+    }
+
+    /// A slot without the [slices](deferred) that it still lacks.
+    fn stored_slot(&self, at: &SlotName) -> Result<Slot, StoreError> {
+        if self.is_large() {
+            return self.slots.borrow_mut().peek(&self.base, at);
+        }
+        self.slots.borrow_mut().get(&self.base, at).cloned()
     }
 
     /// A ledger row, without keeping it at hand.
@@ -527,10 +543,9 @@ impl ReadState for Transaction<'_> {
     type Error = StoreError;
 
     fn slot(&self, at: &SlotName) -> Result<Slot, StoreError> {
-        if self.is_large() {
-            return self.slots.borrow_mut().peek(&self.base, at);
-        }
-        self.slots.borrow_mut().get(&self.base, at).cloned()
+        let mut slot: Slot = self.stored_slot(at)?;
+        self.preview(at, &mut slot)?;
+        Ok(slot)
     }
 
     fn restore(&self, at: &SlotName, version: &mut Version) -> Result<(), StoreError> {
@@ -566,14 +581,27 @@ impl ReadState for Transaction<'_> {
         descending: bool,
         visit: &mut dyn FnMut(Superseded) -> bool,
     ) -> Result<(), StoreError> {
+        let (mut deferred, mut continues) =
+            (self.deferred_history(at, end, seqs, descending)?, true);
         self.history_of(
             &slot_key::encode(at),
             &slot.inline_history,
             end,
             seqs,
             descending,
-            visit,
-        )
+            &mut |stored| {
+                let precedes = |one: &mut Superseded| (one.dot.seq < stored.dot.seq) != descending;
+                while continues && let Some(one) = deferred.pop_front_if(precedes) {
+                    continues = visit(one);
+                }
+                continues = continues && visit(stored);
+                continues
+            },
+        )?;
+        while continues && let Some(one) = deferred.pop_front() {
+            continues = visit(one);
+        }
+        Ok(())
     }
 
     fn context_of(&self, at: &SlotName, dot: Dot) -> Result<Option<VersionVector>, StoreError> {
@@ -631,23 +659,25 @@ impl WriteState for Transaction<'_> {
         self.remove_uncontested(root, paths, remove)
     }
 
+    fn deferred_deletes_min(&self) -> Option<usize> {
+        (self.deferred_deletes_min < usize::MAX).then_some(self.deferred_deletes_min)
+    }
+
+    fn may_defer(&mut self, write: EntryWrite<'_>) -> Result<bool, StoreError> {
+        self.admit_slices(write)
+    }
+
     fn defer(
         &mut self,
         write: EntryWrite<'_>,
-        index: &mut u32,
-    ) -> Result<Option<usize>, StoreError> {
-        self.defer_delete(write, index)
+        slices: &mut dyn Iterator<Item = NewSlice>,
+        survivors: Survivors,
+    ) -> Result<(), StoreError> {
+        self.store_slices(write, slices, survivors)
     }
 
-    fn defer_clearing(
-        &mut self,
-        write: EntryWrite<'_>,
-        at: &SlotName,
-        page: &SlotPage,
-    ) -> Result<bool, StoreError> {
-        // Pages depend on memory, so this rules out only what the plan would reject too.
-        let may_be_large = page.next.is_some() || page.slots.len() >= self.deferred_deletes_min;
-        Ok(may_be_large && self.defer_fields(write, at)?)
+    fn apply_deferred(&mut self, at: &SlotName) -> Result<bool, StoreError> {
+        self.finish_slot(at)
     }
 
     fn put_slot(&mut self, at: &SlotName, slot: Slot) {

@@ -1,30 +1,38 @@
-//! The state without the slots that [deferred deletes](crate::records::deferred) hide. Scans seek past those slots.
+//! The records of a snapshot as they will be after its [deferred deletes](crate::preview).
 
 use std::ops::{Bound, ControlFlow};
+use std::sync::Arc;
 
 use bytes::Bytes;
 
 use atoll_core::DataType;
 
-use crate::compare::{END, after};
 use crate::engine::{Direction, EngineError, Family, Read, Visit};
 use crate::error::StoreError;
+use crate::preview::{Preview, Section};
 use crate::records::deferred::{self, Deferred};
-use crate::records::index::end_of;
-use crate::records::slot_key;
+use crate::records::{slot, slot_key};
 
-/// A snapshot as readers of values see it.
+/// A snapshot as readers of values see it. A previewed slot lacks the records of its newest history.
 pub(crate) struct Visible<'a> {
     read: &'a dyn Read,
-    /// In key order.
     deferred: Deferred,
+    preview: Preview,
 }
+
+/// What readers get in place of a stored record.
+enum Shown {
+    Unchanged,
+    Changed(Vec<u8>),
+    Nothing,
+}
+
+/// One pass over a range of stored slots.
+type Scan<'s> = dyn Fn(Bound<&[u8]>, Bound<&[u8]>, &mut Visit<'_>) -> Result<(), EngineError> + 's;
 
 impl<'a> Visible<'a> {
     pub(crate) fn new(read: &'a dyn Read) -> Result<Self, StoreError> {
-        let mut deferred = Deferred::read(read)?;
-        deferred.deletes.sort_by(|a, b| a.root.cmp(&b.root));
-        Ok(Visible { read, deferred })
+        Ok(Visible::with(read, Deferred::read(read)?))
     }
 
     /// For reading only keys of one type.
@@ -32,56 +40,95 @@ impl<'a> Visible<'a> {
         if deferred::applies_to(data_type) {
             return Visible::new(read);
         }
-        Ok(Visible {
-            read,
-            deferred: Deferred::default(),
-        })
+        Ok(Visible::with(read, Deferred::default()))
     }
 
-    fn shows_all(&self, family: Family) -> bool {
+    fn with(read: &'a dyn Read, deferred: Deferred) -> Self {
+        Visible {
+            read,
+            deferred,
+            preview: Preview::default(),
+        }
+    }
+
+    fn is_final(&self, family: Family) -> bool {
         family != Family::State || self.deferred.deletes.is_empty()
     }
 
-    /// The visible parts of a range, in order. Each excludes its end.
-    fn ranges(&self, from: Bound<&[u8]>, to: Bound<&[u8]>) -> Vec<(Bytes, Bytes)> {
-        let from = match from {
-            Bound::Included(key) => Bytes::copy_from_slice(key),
-            Bound::Excluded(key) => after(key),
-            Bound::Unbounded => Bytes::new(),
-        };
-        let to = match to {
-            Bound::Included(key) => after(key),
-            Bound::Excluded(key) => Bytes::copy_from_slice(key),
-            Bound::Unbounded => END,
-        };
-        let (mut ranges, mut start) = (Vec::<(Bytes, Bytes)>::new(), from.clone());
-        for delete in &self.deferred.deletes {
-            let object = Bytes::from([&delete.root[..], &delete.object[..]].concat());
-            let end = Bytes::from(end_of(&object));
-            if end <= from || to <= object {
-                continue;
-            }
-            ranges.push((start, after(&object)));
-            for path in &delete.visible {
-                let key = Bytes::from([&delete.root[..], &path[..]].concat());
-                ranges.push((key.clone(), after(&key)));
-            }
-            start = end;
+    /// The root of a slot's key, if the slot may lack a slice.
+    fn root_of(&self, slot: &[u8]) -> Option<&Bytes> {
+        let root: &Bytes = &self.deferred.containing(slot)?.root;
+        (slot.len() > root.len()).then_some(root)
+    }
+
+    fn section(&self, root: &Bytes, slot: &[u8]) -> Result<Arc<Section>, EngineError> {
+        let section = self.preview.section(self.read, root, slot);
+        section.map_err(|error| match error {
+            StoreError::Engine(error) => error,
+            other => EngineError::Corrupt {
+                file: "the state".into(),
+                detail: other.to_string(),
+            },
+        })
+    }
+
+    /// Interrupts the scan to load each section, because an engine need not allow reads during a scan.
+    fn scan_slots(
+        &self,
+        (from, to): (Bound<&[u8]>, Bound<&[u8]>),
+        direction: Direction,
+        scan: &Scan<'_>,
+        visit: &mut Visit<'_>,
+    ) -> Result<(), EngineError> {
+        let mut loaded = None::<(Vec<u8>, Arc<Section>)>;
+        loop {
+            let (from, to) = match (&loaded, direction) {
+                (None, _) => (from, to),
+                (Some((start, _)), Direction::Forward) => (Bound::Included(&start[..]), to),
+                (Some((start, _)), Direction::Backward) => (from, Bound::Included(&start[..])),
+            };
+            let mut missing = None::<(&Bytes, Vec<u8>)>;
+            scan(from, to, &mut |key, record| {
+                let Some(root) = self.root_of(key) else {
+                    return visit(key, record);
+                };
+                let Some((_, section)) = loaded.as_ref().filter(|(_, one)| one.contains(key))
+                else {
+                    missing = Some((root, key.to_vec()));
+                    return ControlFlow::Break(());
+                };
+                match show(section, &key[root.len()..], record) {
+                    Shown::Unchanged => visit(key, record),
+                    Shown::Changed(record) => visit(key, &record),
+                    Shown::Nothing => ControlFlow::Continue(()),
+                }
+            })?;
+            let Some((root, key)) = missing else {
+                return Ok(());
+            };
+            let section: Arc<Section> = self.section(root, &key)?;
+            loaded = Some((key, section));
         }
-        ranges.push((start, to.clone()));
-        // No range crosses a bound.
-        ranges.retain(|(start, end)| from <= *start && start < end && *end <= to);
-        ranges
     }
 }
 
 impl Read for Visible<'_> {
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
-        if !self.shows_all(family) && slot_key::decode(key).is_ok_and(|at| self.deferred.hides(&at))
-        {
+        // Otherwise a transaction over this view would apply the slices a second time.
+        if (family, key) == (Family::Meta, deferred::KEY) {
             return Ok(None);
         }
-        self.read.get(family, key)
+        let stored: Option<Bytes> = self.read.get(family, key)?;
+        let root: Option<&Bytes> = self.root_of(key).filter(|_| family == Family::State);
+        let (Some(root), Some(record)) = (root, &stored) else {
+            return Ok(stored);
+        };
+        let section: Arc<Section> = self.section(root, key)?;
+        Ok(match show(&section, &key[root.len()..], record) {
+            Shown::Unchanged => stored,
+            Shown::Changed(record) => Some(record.into()),
+            Shown::Nothing => None,
+        })
     }
 
     fn reserve_memory(&self, bytes: usize) -> Result<(), EngineError> {
@@ -108,26 +155,11 @@ impl Read for Visible<'_> {
         direction: Direction,
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
-        if self.shows_all(family) {
-            return self.read.scan(family, from, to, direction, visit);
+        let scan: &Scan<'_> = &|from, to, visit| self.read.scan(family, from, to, direction, visit);
+        if self.is_final(family) {
+            return scan(from, to, visit);
         }
-        let mut ranges = self.ranges(from, to);
-        if direction == Direction::Backward {
-            ranges.reverse();
-        }
-        let mut flow = ControlFlow::Continue(());
-        for (start, end) in ranges {
-            let (start, end) = (Bound::Included(&start[..]), Bound::Excluded(&end[..]));
-            self.read
-                .scan(family, start, end, direction, &mut |key, value| {
-                    flow = visit(key, value);
-                    flow
-                })?;
-            if flow.is_break() {
-                break;
-            }
-        }
-        Ok(())
+        self.scan_slots((from, to), direction, scan, visit)
     }
 
     fn scan_uncached(
@@ -137,9 +169,28 @@ impl Read for Visible<'_> {
         to: Bound<&[u8]>,
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
-        if self.shows_all(family) {
-            return self.read.scan_uncached(family, from, to, visit);
+        let scan: &Scan<'_> = &|from, to, visit| self.read.scan_uncached(family, from, to, visit);
+        if self.is_final(family) {
+            return scan(from, to, visit);
         }
-        self.scan(family, from, to, Direction::Forward, visit)
+        self.scan_slots((from, to), Direction::Forward, scan, visit)
+    }
+}
+
+/// A corrupt record stays unchanged, so that its reader reports it.
+fn show(section: &Section, path: &[u8], record: &[u8]) -> Shown {
+    if !section.has_slices() {
+        return Shown::Unchanged;
+    }
+    let (Ok(path), Ok(mut slot)) = (
+        slot_key::decode_path(path),
+        slot::decode(Bytes::copy_from_slice(record)),
+    ) else {
+        return Shown::Unchanged;
+    };
+    match section.apply(&path, &mut slot) {
+        None => Shown::Unchanged,
+        Some(_) if slot.is_empty() => Shown::Nothing,
+        Some(_) => Shown::Changed(slot::encode_checked(&slot)),
     }
 }

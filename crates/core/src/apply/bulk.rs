@@ -18,14 +18,15 @@ enum Run {
 }
 
 impl EntryWrite<'_> {
-    pub(super) fn apply_many<S: WriteState>(
+    pub(super) fn apply_many<'w, S: WriteState>(
         &self,
         state: &mut S,
+        writes: impl Iterator<Item = Cow<'w, SlotWrite>>,
         index: &mut u32,
     ) -> Result<usize, S::Error> {
         let (mut pending, mut run, mut conflicts) =
             (Vec::<Cow<'_, SlotWrite>>::new(), None::<Run>, 0);
-        for write in self.operation.writes.stream() {
+        for write in writes {
             let next = self.run_of(&write);
             if next != run || pending.len() == RUN_MAX {
                 conflicts += self.apply_run(state, run, &mut pending, index)?;
@@ -53,9 +54,7 @@ impl EntryWrite<'_> {
                 ..
             } | SlotWrite::Reset { .. }
         );
-        // A narrowed context can conflict with history, and a Document's fields depend on their objects.
-        let is_plain = self.operation.context.is_none() && self.operation.lineage.is_none();
-        is_removal && is_plain && !write.path().is_root() && self.entry.level >= Level::BULK_DELETES
+        is_removal && !write.path().is_root() && self.entry.level >= Level::BULK_DELETES
     }
 
     fn apply_run<S: WriteState>(
@@ -113,6 +112,10 @@ impl EntryWrite<'_> {
                     return None;
                 }
                 self.reset(slot, floors);
+                continue;
+            }
+            if let SlotWrite::Drop { .. } = **write {
+                slot.siblings.retain(|version| !self.has_seen(version.dot));
                 continue;
             }
             if !slot.history.iter().all(|end| seen.covers(end.last)) {

@@ -67,6 +67,7 @@ impl ClearedObjects {
                 {
                     for field in &cleared.written_since {
                         let at: SlotName = operation.slot(field);
+                        state.apply_deferred(&at)?;
                         let slot = state.slot(&at)?;
                         write.clear_slot(state, &at, slot)?;
                     }

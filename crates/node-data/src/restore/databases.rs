@@ -99,18 +99,13 @@ impl Restore {
         self.check_leads()?;
         let (scratch, newer) = (Arc::clone(&past.scratch), self.newer.clone());
         let (name, prefix) = (collection.clone(), prefix.clone());
-        let read = live_state::read(
-            &self.data,
-            collection,
-            Retains::Response,
-            move |live, meter| {
-                let (old, live) = (
-                    Metered(&**scratch.region().engine(), meter),
-                    Metered(live, meter),
-                );
-                page([&old, &live], &name, &prefix, from.clone(), &newer)
-            },
-        );
+        let read = live_state::read(&self.data, Retains::Response, move |live, meter| {
+            let (old, live) = (
+                Metered(&**scratch.region().engine(), meter),
+                Metered(live, meter),
+            );
+            page([&old, &live], &name, &prefix, from.clone(), &newer)
+        });
         read.boxed().await
     }
 

@@ -205,25 +205,20 @@ async fn fingerprint_after(
     session: &VersionVector,
 ) -> Result<Option<u128>, Failure> {
     data.reach(session, ARRIVAL_TIMEOUT).await?;
-    let (catalog, collection, last) = (data.node().catalog(), &last.collection, last.clone());
+    let (catalog, last) = (data.node().catalog(), last.clone());
     let newer = Newer {
         than: session.clone(),
         after_ms: u64::MAX,
     };
     // Not metered: the key's page is still charged.
-    let read = live_state::read(
-        data,
-        collection,
-        Retains::Response,
-        move |live: &dyn Read, _| {
-            let slots = query::slots(live, &last.collection, &last.key)?;
-            let is_present = catalog
-                .lens(&last.collection)
-                .is_some_and(|lens| types::is_present(&lens, &slots));
-            let is_intact = (is_present || last.action == Action::Delete) && !newer.is_in(&slots);
-            Ok(is_intact.then(|| view::fingerprint(&slots)))
-        },
-    );
+    let read = live_state::read(data, Retains::Response, move |live: &dyn Read, _| {
+        let slots = query::slots(live, &last.collection, &last.key)?;
+        let is_present = catalog
+            .lens(&last.collection)
+            .is_some_and(|lens| types::is_present(&lens, &slots));
+        let is_intact = (is_present || last.action == Action::Delete) && !newer.is_in(&slots);
+        Ok(is_intact.then(|| view::fingerprint(&slots)))
+    });
     Box::pin(read).await
 }
 

@@ -81,9 +81,8 @@ pub(super) async fn many(
     // Not metered: it holds one key at a time, and the caller's page is still charged.
     let read = live_state::read_with_log(
         data,
-        collection,
         Retains::Response,
-        Some(log_from),
+        log_from,
         move |live: &dyn Read, _| {
             let (catalog, now_ms) = (reader.node().catalog(), reader.expiry_time_ms());
             match catalog.lens(&name) {

@@ -393,7 +393,7 @@ impl Restore {
         } else {
             Retains::UpTo(usize::MAX)
         };
-        let read = live_state::read(&self.data, collection, retains, move |live, meter| {
+        let read = live_state::read(&self.data, retains, move |live, meter| {
             declared.lens(&name).map_or(Ok(Page::default()), |lens| {
                 page(&old, live, meter, &lens, &bounds)
             })

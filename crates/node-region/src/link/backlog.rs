@@ -1,7 +1,7 @@
 //! Splits remote entries into rounds of commands, so that local writes get a turn between expensive entries.
 //!
 //! Apply limits the work of each command, but a command has only one sender. This limits the number of commands in a round.
-//! Invariant: entries are proposed in their original order, and every successful round consumes at least one, or a slice of a
+//! Invariant: entries are proposed in their original order, and every successful round consumes at least one, or a step of a
 //! deferred delete.
 
 use std::collections::VecDeque;

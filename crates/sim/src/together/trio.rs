@@ -246,14 +246,14 @@ impl Trio {
         Ok(())
     }
 
-    /// Applies one slice of a deferred delete, if there is any. Returns whether more remain.
+    /// Takes one step of a deferred delete, if there is any. Returns whether more remain.
     pub(super) fn continue_deletes(&mut self, place: usize) -> Result<bool, Violation> {
         Ok(self.has_deferred(place)?
             && self.apply_once(place, Command::Upkeep(Upkeep::ContinueDeletes))?
                 == Outcome::Unfinished)
     }
 
-    pub(super) fn has_deferred(&self, place: usize) -> Result<bool, Violation> {
+    fn has_deferred(&self, place: usize) -> Result<bool, Violation> {
         Ok(atoll_store::records::deferred::exist(
             &**self.region(place).engine(),
         )?)

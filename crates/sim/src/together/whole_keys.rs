@@ -60,10 +60,8 @@ impl Before {
             // So does one of a Map's fields, and of the kinds of one field.
             let is_map = spec.is_some_and(|spec| spec.data_type == DataType::Map);
             let parts = slots.iter().filter(|(path, _)| !path.is_root()).count();
-            // A deferred delete hides tombstones.
-            let has_parts = parts > 1 || store.has_deferred(place)?;
             let is_one_object =
-                slots.iter().all(|(_, slot)| slot.siblings.len() < 2) && !(is_map && has_parts);
+                slots.iter().all(|(_, slot)| slot.siblings.len() < 2) && !(is_map && parts > 1);
             let is_untouched = others
                 .iter()
                 .all(|other| is_one_object && only_deletes(other));

@@ -117,7 +117,7 @@ pub enum Upkeep {
     },
     /// Goes on removing what drops have left.
     ClearDropped,
-    /// Applies the next slice of a [deferred delete](crate::records::deferred).
+    /// Takes the next step of a [deferred delete](crate::records::deferred).
     ContinueDeletes,
     /// Puts the right copies in place of slots that differed.
     Repair(Repair),

@@ -61,6 +61,7 @@ impl Work<'_> {
             let stored = slot::decode_or_mark(value)?;
             if stored.is_damaged || (stored.counter.is_reset() && stored.swept.is_empty()) {
                 let at = slot_key::decode(&key)?;
+                self.tx.apply_deferred(&at)?;
                 // This read reports corruption, which would otherwise make nodes queue different slots.
                 let mut found = self.tx.slot(&at)?;
                 if !found.is_damaged {
@@ -72,6 +73,7 @@ impl Work<'_> {
             } else if stored.counter.discounts.len() > self.tx.inline_discounts_max() {
                 // A region that received them after the level change has already moved them, and the ETag shows their place.
                 let at: SlotName = slot_key::decode(&key)?;
+                self.tx.apply_deferred(&at)?;
                 let found: Slot = self.tx.slot(&at)?;
                 self.tx.put_counter(&at, found)?;
                 has_queued = true;

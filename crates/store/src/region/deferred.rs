@@ -8,19 +8,19 @@ use crate::engine::Family;
 use crate::error::StoreError;
 use crate::records::log_index;
 
-/// A skipped command is logged again, so a large one applies one more slice for so many of its bytes.
-const COMMAND_BYTES_PER_SLICE: usize = 128 << 10;
+/// A skipped command is logged again, so a large one takes one more step for so many of its bytes.
+const COMMAND_BYTES_PER_STEP: usize = 128 << 10;
 
 impl Work<'_> {
-    /// Applies one slice of the oldest delete.
+    /// Takes one step of the oldest delete.
     pub(super) fn continue_deletes(&mut self) -> Result<Outcome, StoreError> {
-        let deletes = self.tx.deferred()?.deletes;
+        let deletes = self.tx.deferred()?.deletes.clone();
         let Some(oldest) = deletes.first().filter(|_| !self.is_copying()) else {
             return Ok(Outcome::Done);
         };
         // The tombstones become due with the last entry, since there may never be another.
         self.tx.first_arrival = Some(self.next.arrival);
-        let has_more = self.tx.apply_next_slice(&oldest.root)? || deletes.len() > 1;
+        let has_more = self.tx.continue_delete(&oldest.root)? || deletes.len() > 1;
         Ok(if has_more {
             Outcome::Unfinished
         } else {
@@ -37,11 +37,11 @@ impl Work<'_> {
         if request.is_drop() {
             return Ok(false);
         }
-        let slices_max = Self::slices_before_skip(request.size());
-        if !self.tx.advance_deletes(request.keys(), slices_max)? {
+        let steps_max = Self::steps_before_skip(request.size());
+        if !self.tx.advance_deletes(request.keys(), steps_max)? {
             return Ok(true);
         }
-        for _ in 0..slices_max {
+        for _ in 0..steps_max {
             if !self.expire_part_for(now, request)? {
                 return Ok(false);
             }
@@ -52,7 +52,7 @@ impl Work<'_> {
     /// The arrival index of the first deferred delete, which truncation must not reach.
     pub(super) fn first_deferred_arrival(&self) -> Result<u64, StoreError> {
         let mut first = u64::MAX;
-        for delete in self.tx.deferred()?.deletes {
+        for delete in &self.tx.deferred()?.deletes {
             if let Some(index) = self.read.get(Family::Log, &delete.entry)? {
                 first = first.min(log_index::decode(&index)?);
             }
@@ -60,8 +60,8 @@ impl Work<'_> {
         Ok(first)
     }
 
-    /// How many slices a command applies before it skips a write that waits for them.
-    pub(super) fn slices_before_skip(command_bytes: usize) -> usize {
-        1 + command_bytes / COMMAND_BYTES_PER_SLICE
+    /// How many steps a command takes before it skips a write that waits for them.
+    pub(super) fn steps_before_skip(command_bytes: usize) -> usize {
+        1 + command_bytes / COMMAND_BYTES_PER_STEP
     }
 }

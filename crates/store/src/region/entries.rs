@@ -63,7 +63,6 @@ impl Work<'_> {
         if let Some(dropping) = request.as_drop() {
             return self.drop_as_requested(now, request, dropping, idempotency);
         }
-        self.tx.advance_deletes(request.keys(), usize::MAX)?;
         let (damage_met, mut output) = (self.tx.damage().times, Output::None);
         self.tx.begin();
         let mut drafted = self.draft_atomically(|work| {
@@ -296,9 +295,8 @@ impl Work<'_> {
         let lens = catalog
             .lens_to_write(&intent.collection)
             .ok_or_else(|| Rejection::UnknownCollection(intent.collection.to_string()))?;
-        // An earlier intent of this request may have deleted the key.
         self.tx
-            .finish_delete(&intent.collection, &intent.key)
+            .finish_drops(&intent.collection, &intent.key)
             .map_err(Failure::State)?;
         self.tx.spill_if_sparse().map_err(Failure::State)?;
         let mut operation = self.expand(lens, entry, request, intent, place, extent, output)?;
@@ -361,11 +359,7 @@ impl Work<'_> {
     ) -> Result<Merged, StoreError> {
         let mut merged = Merged::default();
         let mut is_removed = self.catalog.regions.is_removed(sender);
-        let slices_max = if may_skip {
-            Self::slices_before_skip(frames.iter().map(EntryFrame::size).sum())
-        } else {
-            usize::MAX
-        };
+        let steps_max = Self::steps_before_skip(frames.iter().map(EntryFrame::size).sum());
         for (position, frame) in frames.iter().enumerate() {
             if may_skip && self.is_command_full() {
                 merged.skipped = frames.len() - position;
@@ -386,7 +380,7 @@ impl Work<'_> {
                     .operations
                     .iter()
                     .map(|one| (&one.collection, &one.key));
-                if !self.tx.advance_deletes(keys, slices_max)? {
+                if may_skip && !self.tx.advance_deletes(keys, steps_max)? {
                     merged.skipped = frames.len() - position;
                     break;
                 }

@@ -1,7 +1,7 @@
 //! Removes a large expired key with several entries of bounded size. See docs/develop/large-keys.md.
 //!
 //! Garbage collection writes one part in each command, so other writes run in between. So does a write to a Map or Mixed key that cannot
-//! be renewed any more. Other writes need all parts at once.
+//! be renewed any more. Other writes log all parts at once, and defer the removals.
 
 use std::sync::Arc;
 

@@ -186,7 +186,7 @@ impl Work<'_> {
 
     /// Adds an existing slot to the index of a field, and records the constraints that it violates.
     pub(super) fn build_field(&mut self, index: &Index, at: &SlotName) -> Result<(), StoreError> {
-        if at.path != index.field.path || self.tx.deferred()?.hides(at) {
+        if at.path != index.field.path {
             return Ok(());
         }
         let (before, after) = (Held::default(), index.held(&self.tx, &at.key)?);

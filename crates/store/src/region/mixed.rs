@@ -87,9 +87,6 @@ impl Work<'_> {
 
     /// A walk has come to this slot.
     pub(super) fn build_mixed(&mut self, index: &Index, at: &SlotName) -> Result<(), StoreError> {
-        if self.tx.deferred()?.hides(at) {
-            return Ok(());
-        }
         let moved = Moved::of(None, &at.path, &self.tx.slot(at)?);
         self.tx.move_elements(index, &at.key, moved.as_slice())
     }

@@ -29,11 +29,6 @@ impl Work<'_> {
         else {
             return Ok(None);
         };
-        // The fingerprint includes tombstones, but the slices of a Document leave none.
-        if spec.data_type != DataType::Document {
-            self.tx
-                .finish_delete(&operation.collection, &operation.key)?;
-        }
         let root = SlotName::root(&operation.collection, &operation.key);
         let is_new = matches!(
             operation.writes.first(),
@@ -56,13 +51,8 @@ impl Work<'_> {
         };
         let (mut has_seen_all, mut tag) = (is_seen(&slots), view::fingerprint(&slots));
         if !is_at_hand && !spec.data_type.is_one_slot() {
-            let deferred = self.tx.deferred()?;
-            let pending = deferred.of(&root);
             // The key may not fit into memory.
             self.tx.each_below(&root, &mut |path, slot| {
-                if pending.is_some_and(|delete| delete.hides(&path)) {
-                    return;
-                }
                 let one = [(path, slot)];
                 has_seen_all &= is_seen(&one);
                 tag = view::extend_fingerprint(tag, &one);

@@ -16,7 +16,7 @@ use crate::log;
 use crate::part::{Part, Size};
 use crate::records::retained::Retained;
 use crate::records::{arrival, due, log_index, slot_key};
-use crate::transaction::{DEFERRED_DELETES_MIN, Horizon, Look};
+use crate::transaction::{Horizon, Look};
 
 /// What one command drops of the log.
 const ENTRIES_MAX: u64 = 8192;
@@ -28,8 +28,6 @@ const DUE: Size = Size {
 };
 /// Versions and hidden fields that it looks at. A value counts as one more for each KiB.
 const BUDGET: usize = 4096;
-// A deferred sweep must end the pass, because a further sweep of its Document would finish the slices at once.
-const _: () = assert!(BUDGET <= DEFERRED_DELETES_MIN);
 
 /// The beginning of the log, as it would be after a truncation.
 struct Prefix {
@@ -144,7 +142,7 @@ impl Work<'_> {
         let mut sweeps = self.next_entry(now);
         let mut swept = BTreeSet::<SlotName>::new();
         let mut counters = Vec::new();
-        let deferred = self.tx.deferred()?;
+        let deferred = self.tx.deferred()?.clone();
         for (key, value) in due.pairs.into_iter().take_while(|(key, _)| *key < end) {
             let at = slot_key::decode(due::decode_key(&key)?.1)?;
             let mut progress = due::decode(value)?;
@@ -165,7 +163,7 @@ impl Work<'_> {
                     .map(|v| v.content.value_bytes() >> 10)
                     .sum(),
             );
-            // An operation on such a key would finish its delete at once.
+            // Other regions would wait for the slices of such a key before they apply the sweep.
             let may_collect = deferred.of(&at).is_none();
             let is_swept = may_collect
                 && sweep::sweeper(&slot, &leaving.gone, &self.catalog.regions) == Some(self.me())
@@ -180,7 +178,7 @@ impl Work<'_> {
             counters.extend(collected);
             self.tx
                 .set_due(&at, progress.again_at.or(comes_again.then_some(again_at)))?;
-            // A slot can be due with several entries. A second sweep would finish the slices of the first at once.
+            // A slot can be due with several entries. A second sweep would read its fields again.
             if is_swept && (self.catalog.level < Level::BULK_DELETES || swept.insert(at.clone())) {
                 horizon.spend(self.tx.each_below(&at, &mut |_, _| {})?);
                 sweeps.operations.push(sweep::operation(&at, &slot));

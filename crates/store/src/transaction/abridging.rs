@@ -62,7 +62,7 @@ impl Transaction<'_> {
         let mut is_abridged = false;
         for write in operation.writes.stream() {
             let at: SlotName = operation.slot(write.path());
-            let (mut one, mut batch) = (self.slot(&at)?, Batch::new());
+            let (mut one, mut batch) = (self.stored_slot(&at)?, Batch::new());
             if abridge(&slot_key::encode(&at), &at.path, &mut one, &mut batch) {
                 self.put_slot(&at, one);
                 // The rest of the slot may still refer to its large record.

@@ -91,6 +91,9 @@ impl Transaction<'_> {
         let next = last
             .map(|key| slot_key::decode_path(&key[path_from..]))
             .transpose()?;
+        if self.may_have_deferred {
+            self.preview.apply_to_all(&self.base, at, &mut slots)?;
+        }
         Ok(SlotPage { slots, next })
     }
 
@@ -100,6 +103,9 @@ impl Transaction<'_> {
         at: &SlotName,
         test: &mut dyn FnMut(&Slot) -> bool,
     ) -> Result<bool, StoreError> {
+        if self.deferred()?.of(at).is_some() {
+            return self.read_pages_until(at, test);
+        }
         let prefix = slot_key::encode(at);
         let mut cached = self.slots.borrow_mut();
         let (cached, damage) = cached.below(&prefix, &prefix);
@@ -133,6 +139,24 @@ impl Transaction<'_> {
             found = is_match(key, slot)?;
         }
         Ok(found)
+    }
+
+    /// The same for a key with slices, which cannot be loaded during a scan. Pages grow, because most searches end early.
+    fn read_pages_until(
+        &self,
+        at: &SlotName,
+        test: &mut dyn FnMut(&Slot) -> bool,
+    ) -> Result<bool, StoreError> {
+        let (mut next, mut bytes) = (Some(at.path.clone()), 1_usize);
+        while let Some(after) = next {
+            let page: SlotPage = self.read_below(at, Some(&after), bytes)?;
+            bytes = (2 * bytes + ITEM_BYTES).min(PAGE_BYTES);
+            if page.slots.iter().any(|(_, slot)| test(slot)) {
+                return Ok(true);
+            }
+            next = page.next;
+        }
+        Ok(false)
     }
 
     /// Runs `work` on each page of the slots below `at`, and spills between pages.

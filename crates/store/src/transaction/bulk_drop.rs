@@ -33,6 +33,7 @@ impl Transaction<'_> {
         let Some(catalog) = self.catalog.clone() else {
             return Ok(());
         };
+        self.finish_drops(&at.collection, &at.key)?;
         // Afterwards no slot is cached, and a rollback reaches the overlay.
         self.spill()?;
         if at.path.is_root() {

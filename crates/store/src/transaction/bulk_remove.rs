@@ -38,7 +38,9 @@ impl Transaction<'_> {
             return Ok(removed);
         };
         let index = catalog.mixed_index(&root.collection);
-        if index.is_some_and(|index| index.building.is_some()) {
+        if index.is_some_and(|index| index.building.is_some())
+            || self.deferred()?.of(root).is_some()
+        {
             return Ok(removed);
         }
         // Afterwards no slot is cached, and a rollback reaches the overlay.

@@ -1,43 +1,58 @@
 //! Stores the slices of a large delete, and applies them later. See docs/develop/large-keys.md.
 //!
-//! Invariants: every operation first finishes its key's deferred delete. The key's index has its final state from the start.
-//! The records change only in the overlay and after a spill, so a rollback undoes them together with the slots.
+//! Invariants: reads show the slots [as they will be](crate::preview), and a slot gets its slices before any other change. Indexes
+//! have their final state from the start. The records change only in the overlay and after a spill, so a rollback undoes them together
+//! with the slots.
 
-use std::mem::take;
+use std::collections::VecDeque;
+use std::mem::{replace, take};
+use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
 
-use atoll_core::apply::{Clearing, Deferral, EntryWrite};
-use atoll_core::state::{ReadState as _, SlotName};
-use atoll_core::{CollectionName, DataType, Dot, Entry, Key, Path, wire};
+use atoll_core::apply::{EntryWrite, NewSlice, Survivors, slot_share};
+use atoll_core::slot::{HistoryEnd, Superseded};
+use atoll_core::state::{ReadState as _, SlotName, WriteState as _};
+use atoll_core::{CollectionName, Key, Path, Slot, wire};
 
 use super::{Moved, Transaction};
-use crate::engine::{Batch, Family};
+use crate::compare::after;
+use crate::engine::{Batch, Direction, Family, Read as _, flow};
 use crate::error::StoreError;
-use crate::part::{Part, Size};
-use crate::records::deferred::{self, Deferred, Delete};
+use crate::preview::Preview;
+use crate::records::deferred::{self, Deferred, Delete, Range};
 use crate::records::index::end_of;
 use crate::records::{log_index, slot_key};
 
 // Stored bytes depend on these numbers.
-/// The number of writes, or of old fields of a Document, from which a delete is deferred.
+/// The number of removals, or of slots below an object, from which a delete is deferred.
 pub(crate) const DEFERRED_DELETES_MIN: usize = 8192;
-/// The number of slices in a delete of that size.
-const SLICES_MIN: usize = 4;
-/// Readers decode the whole list, so further deletes apply at once.
+/// The number of steps in a delete of that size.
+const STEPS_MIN: usize = 4;
+/// Readers decode the whole list, so the deletes of further keys apply at once.
 const DELETES_MAX: usize = 64;
+/// Of the slices for one slot, all of which a reader applies.
+const DEPTH_MAX: u32 = 8;
+/// What one entry may spend on applying the slices of single slots, each of which copies its frames. Beyond that, finishing the key
+/// costs less.
+const SINGLE_BYTES_MAX: usize = 8 << 20;
+const SINGLE_OVERHEAD_BYTES: usize = 256;
+
+static NOTHING_DEFERRED: Deferred = Deferred {
+    deletes: Vec::new(),
+};
 
 impl Transaction<'_> {
-    pub(crate) fn deferred(&self) -> Result<Deferred, StoreError> {
+    pub(crate) fn deferred(&self) -> Result<&Deferred, StoreError> {
         if self.may_have_deferred {
-            Deferred::read(&self.base)
+            self.preview.deferred(&self.base)
         } else {
-            Ok(Deferred::default())
+            Ok(&NOTHING_DEFERRED)
         }
     }
 
-    /// The guard that precedes any use of a key's slots.
+    /// Precedes any use of a key's records that bypasses [`ReadState`](atoll_core::state::ReadState).
     pub(crate) fn finish_delete(
         &mut self,
         collection: &CollectionName,
@@ -48,190 +63,183 @@ impl Transaction<'_> {
     }
 
     pub(crate) fn finish_all_deletes(&mut self) -> Result<(), StoreError> {
-        for delete in self.deferred()?.deletes {
-            while self.apply_next_slice(&delete.root)? {}
+        for delete in self.deferred()?.deletes.clone() {
+            while self.continue_delete(&delete.root)? {}
         }
         Ok(())
     }
 
-    /// Applies at most `slices_max` slices of these keys. Returns whether none remain.
+    /// Takes at most `steps_max` steps for these keys. Returns whether no slices remain.
     pub(crate) fn advance_deletes<'k>(
         &mut self,
         keys: impl IntoIterator<Item = (&'k CollectionName, &'k Key)>,
-        mut slices_max: usize,
+        mut steps_max: usize,
     ) -> Result<bool, StoreError> {
-        let mut deletes = self.deferred()?.deletes;
-        if deletes.is_empty() {
+        if self.deferred()?.deletes.is_empty() {
             return Ok(true);
         }
         for (collection, key) in keys {
-            let root = slot_key::key_prefix(collection, key);
-            while let Some(position) = deletes.iter().position(|delete| delete.root == root) {
-                if slices_max == 0 {
+            let root = Bytes::from(slot_key::key_prefix(collection, key));
+            while self.deferred()?.containing(&root).is_some() {
+                if steps_max == 0 {
                     return Ok(false);
                 }
-                slices_max -= 1;
-                if !self.apply_next_slice(&root)? {
-                    deletes.remove(position);
-                }
+                steps_max -= 1;
+                self.continue_delete(&root)?;
             }
         }
         Ok(true)
     }
 
-    /// Returns whether the key has further slices.
-    pub(crate) fn apply_next_slice(&mut self, root: &[u8]) -> Result<bool, StoreError> {
-        self.spill()?;
-        let (prefix, one) = (
-            deferred::slice_key(root),
-            Size {
-                records: 1,
-                bytes: usize::MAX,
-            },
-        );
-        let part = Part::read(&self.base, Family::Meta, &prefix, &end_of(&prefix), one)?;
-        // A catalog without indexes keeps the slice from changing them a second time.
-        let outer = (self.catalog.replace(Arc::default()), take(&mut self.mixed));
-        let mut batch = Batch::new();
-        for (key, frame) in &part.pairs {
-            let entry = &wire::decode_entry(frame)?;
-            for operation in &entry.operations {
-                EntryWrite { entry, operation }.apply_slice(self)?;
-            }
-            batch.delete(Family::Meta, key);
-        }
-        // Expiry may read a part next, whose end must not depend on memory.
-        self.spill()?;
-        (self.catalog, self.mixed) = outer;
-        if part.next.is_none() {
-            let mut list = self.deferred()?;
-            list.deletes.retain(|delete| delete.root[..] != *root);
-            list.write(&mut batch);
-        }
-        self.base.write(batch)?;
-        Ok(part.next.is_some())
+    /// One step: applies the slices of the key's first unfinished slots. Returns whether the key has further slices.
+    pub(crate) fn continue_delete(&mut self, root: &Bytes) -> Result<bool, StoreError> {
+        self.apply_slices(root, root.clone(), &end_of(root).into())
     }
 
-    /// See [`atoll_core::state::WriteState::defer`].
-    pub(super) fn defer_delete(
-        &mut self,
-        write: EntryWrite<'_>,
-        additions: &mut u32,
-    ) -> Result<Option<usize>, StoreError> {
-        let EntryWrite { entry, operation } = write;
-        self.finish_delete(&operation.collection, &operation.key)?;
-        // A consensus draft is thrown away, so each later draft would finish the delete again.
-        if operation.writes.len() < self.deferred_deletes_min || entry.dot.replica.is_majority() {
-            return Ok(None);
-        }
-        let Some(catalog) = self.catalog.clone() else {
-            return Ok(None);
-        };
-        let (spec, index) = (
-            catalog.collections.get(&operation.collection),
-            catalog.mixed_index(&operation.collection),
-        );
-        let may_defer = spec
-            .is_some_and(|spec| matches!(spec.data_type, DataType::Map | DataType::Mixed))
-            && index.is_none_or(|index| index.building.is_none())
-            && self.deferred()?.deletes.len() < DELETES_MAX;
-        if !may_defer {
-            return Ok(None);
-        }
-        let slice_slots = self.deferred_deletes_min.div_ceil(SLICES_MIN);
-        let Some(plan) = Deferral::plan(&*self, write, slice_slots)? else {
-            return Ok(None);
-        };
-        let conflicts = plan.apply_immediate(self, additions)?;
-        let root = SlotName::root(&operation.collection, &operation.key);
-        self.store_slices(&root, entry.dot, plan.visible(), plan.slices())?;
-
-        if let Some(index) = index {
-            let mut moved = Vec::<Moved>::new();
-            for path in plan.visible() {
-                moved.extend(Moved::of(None, path, &self.slot(&root.at(path.clone()))?));
-            }
-            self.delete_rows(index, &root.key)?;
-            self.delete_summary(index, &root.key)?;
-            self.move_elements(index, &root.key, &moved)?;
-        }
-        Ok(Some(conflicts))
-    }
-
-    /// See [`atoll_core::state::WriteState::defer_clearing`].
-    pub(super) fn defer_fields(
-        &mut self,
-        write: EntryWrite<'_>,
-        object: &SlotName,
-    ) -> Result<bool, StoreError> {
-        let Some(catalog) = self.catalog.clone() else {
+    /// See [`atoll_core::state::WriteState::apply_deferred`].
+    pub(super) fn finish_slot(&mut self, at: &SlotName) -> Result<bool, StoreError> {
+        let Some(root) = self.deferred_root(at)? else {
             return Ok(false);
         };
-        let spec = catalog.collections.get(&object.collection);
-        let Some(spec) = spec.filter(|spec| spec.data_type == DataType::Document) else {
-            return Ok(false);
-        };
-        let list = self.deferred()?;
-        // The same operation may already have deferred another object.
-        if write.entry.dot.replica.is_majority()
-            || list.deletes.len() >= DELETES_MAX
-            || list.of(object).is_some()
-        {
+        if self.preview(at, &mut self.stored_slot(at)?)?.is_none() {
             return Ok(false);
         }
-        // A guarded field is indexed even if its object is gone.
-        let indexed: Vec<&Path> = catalog
-            .indexes
-            .iter()
-            .filter(|index| index.collection == object.collection)
-            .map(|index| &index.field.path)
-            .chain(spec.guarded_field())
-            .collect();
-        let slice_slots = self.deferred_deletes_min.div_ceil(SLICES_MIN);
-        let plan = Clearing::plan(&*self, write, object, &indexed, slice_slots)?;
-        let Some(plan) = plan.filter(|plan| plan.deferred_slots() >= self.deferred_deletes_min)
-        else {
-            return Ok(false);
-        };
-        plan.apply_immediate(self)?;
-        self.store_slices(object, write.entry.dot, plan.visible(), plan.slices())?;
+        let key = Bytes::from(slot_key::encode(at));
+        let section = self.preview.section(&self.base, &root, &key)?;
+        let bytes: usize = SINGLE_OVERHEAD_BYTES + section.frame_bytes;
+        self.spend(bytes);
+        self.single_slice_bytes += bytes;
+        if self.single_slice_bytes > SINGLE_BYTES_MAX {
+            self.finish_delete(&at.collection, &at.key)?;
+        } else {
+            self.apply_slices(&root, key.clone(), &after(&key))?;
+        }
         Ok(true)
     }
 
-    /// Hides the slots below `object`, except the `visible` ones, until the slices of the entry `dot` are applied.
-    fn store_slices<'p>(
+    /// Finishes a key whose slices drop elements. Otherwise no limit would count the scans that pass those, and a slice could outlast
+    /// its slot and drop the element that the same entry adds there next.
+    pub(crate) fn finish_drops(
         &mut self,
-        object: &SlotName,
-        dot: Dot,
-        visible: impl Iterator<Item = &'p Path>,
-        slices: impl Iterator<Item = (Path, Entry)>,
+        collection: &CollectionName,
+        key: &Key,
     ) -> Result<(), StoreError> {
-        self.spill()?;
-        let (mut list, mut batch) = (self.deferred()?, Batch::new());
-        for (last, slice) in slices {
-            let key = deferred::slice_key(&slot_key::encode(&object.at(last)));
-            batch.put(Family::Meta, &key, &wire::encode_entry(&slice));
-            self.base.write(take(&mut batch))?;
+        let list: &Deferred = self.deferred()?;
+        if !list.deletes.is_empty()
+            && list
+                .of(&SlotName::root(collection, key))
+                .is_some_and(|delete| delete.has_drops)
+        {
+            self.finish_delete(collection, key)?;
         }
-        list.deletes.push(Delete {
-            root: slot_key::encode(&object.at(Path::root())).into(),
-            visible: visible.map(Path::bytes).collect(),
-            entry: Bytes::copy_from_slice(&log_index::key(dot)),
-            object: object.path.bytes(),
-        });
-        list.write(&mut batch);
-        self.base.write(batch)?;
-        self.may_have_deferred = true;
         Ok(())
     }
 
-    /// Discards the deletes of the keys whose slots begin with `prefix`.
-    pub(super) fn discard_deletes(
+    /// [`Preview::apply`] for a slot of this transaction.
+    pub(super) fn preview(
         &self,
+        at: &SlotName,
+        slot: &mut Slot,
+    ) -> Result<Option<Vec<Superseded>>, StoreError> {
+        if !self.may_have_deferred {
+            return Ok(None);
+        }
+        self.preview.apply(&self.base, at, slot)
+    }
+
+    /// The part of a slot's history that only its slices will store, in the order of a scan.
+    pub(super) fn deferred_history(
+        &self,
+        at: &SlotName,
+        end: HistoryEnd,
+        seqs: (u64, u64),
+        descending: bool,
+    ) -> Result<VecDeque<Superseded>, StoreError> {
+        if self.deferred_root(at)?.is_none() {
+            return Ok(VecDeque::new());
+        }
+        let mut versions = self
+            .preview(at, &mut self.stored_slot(at)?)?
+            .unwrap_or_default();
+        versions.retain(|one| {
+            (one.class, one.dot.replica) == (end.class, end.last.replica)
+                && (seqs.0..=seqs.1).contains(&one.dot.seq)
+        });
+        versions.sort_unstable_by_key(|one| one.dot.seq);
+        if descending {
+            versions.reverse();
+        }
+        Ok(versions.into())
+    }
+
+    /// See [`atoll_core::state::WriteState::may_defer`].
+    pub(super) fn admit_slices(&mut self, write: EntryWrite<'_>) -> Result<bool, StoreError> {
+        let root = write.operation.slot(&Path::root());
+        let is_suitable = self.catalog.as_ref().is_some_and(|catalog| {
+            let spec = catalog.collections.get(&root.collection);
+            let index = catalog.mixed_index(&root.collection);
+            spec.is_some_and(|spec| deferred::applies_to(spec.data_type))
+                // Each part of an expiry would rebuild the whole index.
+                && index.is_none_or(|index| index.building.is_none() && !write.operation.is_partial_expiry())
+        });
+        if !is_suitable {
+            return Ok(false);
+        }
+        let list: &Deferred = self.deferred()?;
+        let Some(delete) = list.of(&root) else {
+            return Ok(list.deletes.len() < DELETES_MAX);
+        };
+        if delete.depth >= DEPTH_MAX {
+            self.finish_delete(&root.collection, &root.key)?;
+        }
+        Ok(true)
+    }
+
+    /// See [`atoll_core::state::WriteState::defer`].
+    pub(super) fn store_slices(
+        &mut self,
+        write: EntryWrite<'_>,
+        slices: &mut dyn Iterator<Item = NewSlice>,
+        survivors: Survivors,
+    ) -> Result<(), StoreError> {
+        self.spill()?;
+        let at = write.operation.slot(&Path::root());
+        let root = Bytes::from(slot_key::encode(&at));
+        let (mut depth, mut has_drops) = (0_usize, false);
+        for slice in slices {
+            has_drops |= slice.has_drops;
+            depth = depth.max(self.add_slice(&root, &slice)?);
+        }
+        let (depth, mut list) = (
+            u32::try_from(depth).unwrap_or(u32::MAX),
+            self.deferred()?.clone(),
+        );
+        match list.deletes.iter_mut().find(|delete| delete.root == root) {
+            Some(delete) => {
+                delete.depth = delete.depth.max(depth);
+                delete.has_drops |= has_drops;
+            }
+            None => list.deletes.push(Delete {
+                root,
+                entry: Bytes::copy_from_slice(&log_index::key(write.entry.dot)),
+                depth,
+                has_drops,
+            }),
+        }
+        let mut batch = Batch::new();
+        list.write(&mut batch);
+        self.base.write(batch)?;
+        (self.may_have_deferred, self.preview) = (true, Preview::default());
+        self.index_survivors(&at, survivors)
+    }
+
+    /// Discards the deletes of a collection, whose slots begin with `prefix`. The caller writes `batch` next.
+    pub(super) fn discard_deletes(
+        &mut self,
         prefix: &[u8],
         batch: &mut Batch,
     ) -> Result<(), StoreError> {
-        let mut list = self.deferred()?;
+        let mut list: Deferred = self.deferred()?.clone();
         let before = list.deletes.len();
         list.deletes
             .retain(|delete| !delete.root.starts_with(prefix));
@@ -239,21 +247,151 @@ impl Transaction<'_> {
             let slices = deferred::slice_key(prefix);
             batch.delete_range(Family::Meta, &slices, &end_of(&slices));
             list.write(batch);
+            self.preview = Preview::default();
         }
         Ok(())
+    }
+
+    /// The stored key of the root, if a slot below it may lack a slice.
+    fn deferred_root(&self, at: &SlotName) -> Result<Option<Bytes>, StoreError> {
+        if at.path.is_root() {
+            return Ok(None);
+        }
+        Ok(self.deferred()?.of(at).map(|delete| delete.root.clone()))
+    }
+
+    /// Adds a slice after the earlier ones of its slots. Returns the most slices that one of those slots now has.
+    fn add_slice(&mut self, root: &Bytes, slice: &NewSlice) -> Result<usize, StoreError> {
+        let key = |path: &Path| Bytes::from([&root[..], path.as_bytes()].concat());
+        let mut from: Bytes = key(&slice.first).max(after(root));
+        let to = Bytes::from(end_of(&key(&slice.last)));
+        let (frame, mut depth) = (wire::encode_entry(&slice.entry), 0_usize);
+        while from < to {
+            let mut batch = Batch::new();
+            let mut range = match Range::next(&self.base, root, &from)? {
+                Some(stored) if stored.from <= from => stored.cut(&from, &to, &mut batch),
+                later => Range {
+                    from,
+                    to: later.map_or_else(|| to.clone(), |later| later.from.min(to.clone())),
+                    frames: Vec::new(),
+                },
+            };
+            range.frames.push(frame.clone());
+            (from, depth) = (range.to.clone(), depth.max(range.frames.len()));
+            range.write(&mut batch);
+            self.base.write(batch)?;
+        }
+        Ok(depth)
+    }
+
+    /// Gives the index of a Mixed key its final state.
+    fn index_survivors(&mut self, root: &SlotName, survivors: Survivors) -> Result<(), StoreError> {
+        let catalog = self.catalog.clone();
+        let Some(index) = catalog
+            .as_ref()
+            .and_then(|catalog| catalog.mixed_index(&root.collection))
+        else {
+            return Ok(());
+        };
+        self.delete_rows(index, &root.key)?;
+        let Some(paths) = survivors.into_paths() else {
+            return self.index_key(index, &root.key);
+        };
+        let mut moved = Vec::<Moved>::new();
+        for path in &paths {
+            moved.extend(Moved::of(None, path, &self.slot(&root.at(path.clone()))?));
+        }
+        self.delete_summary(index, &root.key)?;
+        self.move_elements(index, &root.key, &moved)
+    }
+
+    /// Applies the slices of one step's slots between `from` and `to`. Returns whether the key has further slices.
+    fn apply_slices(
+        &mut self,
+        root: &Bytes,
+        mut from: Bytes,
+        to: &Bytes,
+    ) -> Result<bool, StoreError> {
+        self.spill()?;
+        let mut list: Deferred = self.deferred()?.clone();
+        // Slices work on the stored slots, and must not change an index a second time.
+        let outer = (
+            self.catalog.replace(Arc::default()),
+            take(&mut self.mixed),
+            replace(&mut self.may_have_deferred, false),
+        );
+        let mut room: usize = self.deferred_deletes_min.div_ceil(STEPS_MIN);
+        while room > 0
+            && from < to
+            && let Some(stored) = Range::next(&self.base, root, &from)?
+            && stored.from < to
+        {
+            let (start, end) = (from.max(stored.from.clone()), to.min(&stored.to));
+            let (paths, end) = self.stored_paths(root, &start, end, &mut room)?;
+            let mut batch = Batch::new();
+            let range: Range = stored.cut(&start, &end, &mut batch);
+            self.base.write(batch)?;
+            for slice in range.slices()? {
+                slice.apply(self, &paths)?;
+            }
+            from = range.to;
+        }
+        // Expiry may read a part next, whose end must not depend on memory.
+        self.spill()?;
+        (self.catalog, self.mixed, self.may_have_deferred) = outer;
+        self.preview = Preview::default();
+        let has_more: bool = Range::next(&self.base, root, root)?.is_some();
+        if !has_more {
+            let mut batch = Batch::new();
+            list.deletes.retain(|delete| delete.root != root);
+            list.write(&mut batch);
+            self.base.write(batch)?;
+        }
+        Ok(has_more)
+    }
+
+    /// The paths of the first slots of a range that fit into `room`, and where they end. No slot there may have changed since the
+    /// last spill.
+    fn stored_paths(
+        &self,
+        root: &[u8],
+        from: &[u8],
+        to: &Bytes,
+        room: &mut usize,
+    ) -> Result<(Vec<Path>, Bytes), StoreError> {
+        let (mut paths, mut end) = (Vec::new(), to.clone());
+        self.base.scan(
+            Family::State,
+            Bound::Included(from),
+            Bound::Excluded(to),
+            Direction::Forward,
+            &mut |key, record| {
+                if *room == 0 {
+                    end = Bytes::copy_from_slice(key);
+                    return flow(false);
+                }
+                *room = room.saturating_sub(slot_share(key.len() + record.len()));
+                paths.push(slot_key::decode_path(&key[root.len()..]));
+                flow(true)
+            },
+        )?;
+        if paths.is_empty() {
+            *room -= 1;
+        }
+        Ok((paths.into_iter().collect::<Result<Vec<Path>, _>>()?, end))
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use atoll_core::{Level, ReplicaId, SlotWrite, Timestamp, VersionVector};
+    use atoll_core::{Entry, Level, ReplicaId, SlotWrite, Timestamp, VersionVector};
 
     use super::*;
     use crate::engine::{Engine as _, MemoryEngine};
     use crate::transaction::Limits;
 
     #[test]
-    fn a_slice_leaves_no_decoded_slot_that_could_move_the_end_of_a_page() {
+    fn a_step_leaves_no_decoded_slot_that_could_move_the_end_of_a_page() {
         let root = SlotName::root(&"c".parse().unwrap(), &"k".parse().unwrap());
         let field = root.at(Path::root().child(b"f"));
         let entry = |origin: u64, write: SlotWrite| Entry {
@@ -267,10 +405,17 @@ mod tests {
             )
         };
         let path = || field.path.clone();
-        let slice = entry(1, SlotWrite::Drop { path: path() });
         let (engine, mut batch) = (MemoryEngine::default(), Batch::new());
-        let key = deferred::slice_key(&slot_key::encode(&field));
-        batch.put(Family::Meta, &key, &wire::encode_entry(&slice));
+        let from = Bytes::from(slot_key::encode(&field));
+        let range = Range {
+            to: after(&from),
+            from,
+            frames: vec![wire::encode_entry(&entry(
+                1,
+                SlotWrite::Drop { path: path() },
+            ))],
+        };
+        range.write(&mut batch);
         engine.commit(&batch).unwrap();
 
         let mut tx = Transaction::new(&engine, 0);
@@ -278,7 +423,7 @@ mod tests {
         // A concurrent version keeps the removal from bypassing the cache.
         let concurrent = entry(2, SlotWrite::Mark { path: path() });
         atoll_core::apply::apply(&mut tx, &concurrent).unwrap();
-        assert!(!tx.apply_next_slice(&slot_key::encode(&root)).unwrap());
+        assert!(!tx.continue_delete(&slot_key::encode(&root).into()).unwrap());
         assert_eq!(tx.slots.borrow().bytes(), 0);
         assert!(tx.slot(&field).unwrap().has_live_sibling());
     }

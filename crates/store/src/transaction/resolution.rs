@@ -6,18 +6,15 @@
 
 use std::collections::BTreeSet;
 
-use bytes::Bytes;
-
 use atoll_core::entry::Scope;
 use atoll_core::slot::{HistoryEnd, Superseded};
 use atoll_core::state::{LedgerRow, ReadState, SlotName};
 use atoll_core::view::{self, Lens};
-use atoll_core::{Content, Dot, Timestamp, VersionVector};
+use atoll_core::{Content, Dot, Slot, Timestamp, VersionVector};
 
 use super::Transaction;
 use super::entries::Lookahead;
 use crate::error::StoreError;
-use crate::records::slot_key;
 
 /// Versions of one origin that are looked at in order, before halving begins.
 const SCANNED_MAX: usize = 16;
@@ -100,9 +97,8 @@ impl Transaction<'_> {
         first: &mut Option<Resolution>,
     ) -> Result<(), StoreError> {
         let slot = self.slot(at)?;
-        let key = slot_key::encode(at);
         for end in &slot.history {
-            let mut next = self.first_informed(&key, &slot.inline_history, *end, row)?;
+            let mut next = self.first_informed(at, &slot, *end, row)?;
             while let Some(version) = next {
                 let write = (version.time, version.dot);
                 if first.is_some_and(|known| known <= write) {
@@ -111,7 +107,7 @@ impl Transaction<'_> {
                 if self.offer(row, write, first)? {
                     break;
                 }
-                next = self.next_version(&key, &slot.inline_history, *end, version.dot.seq + 1)?;
+                next = self.next_version(at, &slot, *end, version.dot.seq + 1)?;
             }
         }
         for sibling in &slot.siblings {
@@ -162,8 +158,8 @@ impl Transaction<'_> {
     /// The first superseded version of a class and origin whose region had applied both.
     fn first_informed(
         &self,
-        slot_key: &[u8],
-        inline: &Bytes,
+        at: &SlotName,
+        slot: &Slot,
         end: HistoryEnd,
         row: &LedgerRow,
     ) -> Result<Option<Superseded>, StoreError> {
@@ -175,25 +171,18 @@ impl Transaction<'_> {
         };
         // Pruning asks about the oldest conflicts, which the oldest versions resolve. One scan shows many of those.
         let (mut oldest, mut left) = (Ok(None), SCANNED_MAX);
-        self.history_of(
-            slot_key,
-            inline,
-            end,
-            (first, last.seq),
-            false,
-            &mut |version| {
-                (from, left) = (version.dot.seq + 1, left - 1);
-                oldest = is_informed(&version).map(|is_informed| is_informed.then_some(version));
-                oldest == Ok(None) && left > 0
-            },
-        )?;
+        self.history(at, slot, end, (first, last.seq), false, &mut |version| {
+            (from, left) = (version.dot.seq + 1, left - 1);
+            oldest = is_informed(&version).map(|is_informed| is_informed.then_some(version));
+            oldest == Ok(None) && left > 0
+        })?;
         if oldest != Ok(None) {
             return oldest;
         }
         let mut found = None;
         while from < to {
             let middle = from + (to - from) / 2;
-            let Some(version) = self.next_version(slot_key, inline, end, middle)? else {
+            let Some(version) = self.next_version(at, slot, end, middle)? else {
                 to = middle;
                 continue;
             };
@@ -210,15 +199,15 @@ impl Transaction<'_> {
     /// The first superseded version of a class and origin at or after a sequence.
     fn next_version(
         &self,
-        slot_key: &[u8],
-        inline: &Bytes,
+        at: &SlotName,
+        slot: &Slot,
         end: HistoryEnd,
         from: u64,
     ) -> Result<Option<Superseded>, StoreError> {
         let mut next = None;
         if from <= end.last.seq {
             let seqs = (from, end.last.seq);
-            self.history_of(slot_key, inline, end, seqs, false, &mut |version| {
+            self.history(at, slot, end, seqs, false, &mut |version| {
                 next = Some(version);
                 false
             })?;

@@ -7,6 +7,7 @@ use atoll_core::CollectionName;
 use super::{Transaction, Undo, slots};
 use crate::engine::{Batch, Engine, Family, Read};
 use crate::error::StoreError;
+use crate::preview::Preview;
 use crate::records::index::end_of;
 use crate::records::slot_key;
 
@@ -147,6 +148,7 @@ impl<'a> Transaction<'a> {
         if let Some(Mark { ledger_growth }) = self.before_entry.take() {
             self.forget_decoded();
             self.base.roll_back();
+            self.preview = Preview::default();
             self.spilled_growth = ledger_growth;
         }
     }

@@ -259,7 +259,7 @@ impl Transaction<'_> {
     ) -> Result<(), StoreError> {
         for (at, discount) in additions {
             self.stage_if_pending(&at, &discount)?;
-            self.finish_delete(&at.collection, &at.key)?;
+            self.apply_deferred(&at)?;
             let mut slot = self.slot(&at)?;
             slot.discount_if_present(discount);
             self.put_counter(&at, slot)?;

@@ -7,6 +7,7 @@ use atoll_dice::Dice;
 use atoll_store::{Command, Outcome};
 
 use super::commands::{at, intent, ops, put, request};
+use super::deferred_documents::draw_change;
 use super::engines::{Kind, Seat, identity};
 use super::large::{expire, regions_with, seeded_redis};
 use super::regions::Regions;
@@ -68,7 +69,7 @@ fn play(seed: u64, threshold: usize, pace: Pace) -> (Regions, Vec<Vec<String>>) 
     for seat in &mut regions.seats {
         seat.set_bulk_deletes_min(threshold);
     }
-    let collection = *dice.pick(&["s", "m", "m", "cache", "cache", "cache"]);
+    let collection = *dice.pick(&["s", "d", "m", "m", "cache", "cache", "cache"]);
     let (mut contexts, mut observed) = (vec![regions.applied(0).clone()], Vec::new());
     for step in 1..=STEPS {
         let (place, ms) = (dice.index(REGIONS), 10 * step);
@@ -169,6 +170,9 @@ fn some(dice: &mut Dice, pattern: &str, separator: &str) -> String {
 }
 
 pub(super) fn change(dice: &mut Dice, collection: &str) -> Intent {
+    if collection == "d" {
+        return draw_change(dice);
+    }
     if dice.one_in(4) {
         return intent(collection, "k", Action::Delete);
     }

@@ -7,9 +7,13 @@ use atoll_core::field::Field;
 use atoll_core::generated::{IdRange, Ids};
 use atoll_core::intent::{Action, Intent, Refusal, Rejection};
 use atoll_core::{CollectionSpec, DataType, Level, Path, Policy, UpdateDelete};
+use atoll_dice::Dice;
 use atoll_store::{Command, Outcome, Request, Upkeep, Written};
 
+use super::bulk_deletes::change;
 use super::commands::{at, configure, intent, key, ops, put, request, spec};
+use super::deferred_deletes::{THRESHOLD, check_replay, has_slices, narrow, observe};
+use super::deferred_steps::{most_changed, object};
 use super::engines::{Kind, identity};
 use super::recovery::read;
 use super::regions::Regions;
@@ -207,6 +211,73 @@ fn consensus_can_add_to_a_counter_that_an_isolated_region_collects() {
 }
 
 /// Three regions. The first connected one leads.
+/// A majority write does not wait for the slices of its key, so it reads and changes slots that still lack theirs.
+#[test]
+fn majority_writes_give_the_same_results_with_deferred_deletes() {
+    let mut steps_with_slices = 0_usize;
+    for seed in 0..u64::from(atoll_dice::cases(90).max(30)) {
+        let mut dice = Dice::new(seed);
+        let name = *dice.pick(&["d", "m", "cache"]);
+        let [mut lazy, mut eager] = [2, usize::MAX].map(Store::deferring);
+        for step in 0..40 {
+            let mut intents = Vec::from_iter((0..=dice.below(2)).map(|_| change(&mut dice, name)));
+            narrow(&mut dice, &lazy.regions, &mut intents);
+            let (place, continues) = (dice.index(3), dice.one_in(2));
+            let [observed, expected] = [&mut lazy, &mut eager].map(|store| {
+                store.now_ms += 10;
+                let written = store.round(vec![request(&intents)]);
+                if continues {
+                    let step = Command::Upkeep(Upkeep::ContinueDeletes);
+                    store.regions.apply(place, step);
+                }
+                let seat = &store.regions.seats[place];
+                (written, observe(seat, name, store.now_ms))
+            });
+            assert_eq!(observed, expected, "seed {seed}, step {step}");
+            steps_with_slices += usize::from(has_slices(&lazy.regions.seats[place]));
+        }
+        check_replay(&lazy.regions, 2);
+    }
+    assert!(steps_with_slices > 100, "{steps_with_slices}");
+}
+
+#[test]
+fn a_majority_write_to_an_expired_map_of_counters_changes_few_slots_in_each_command() {
+    let mut store = Store::deferring(THRESHOLD);
+    let increment = |count: usize| {
+        let body = format!(r#"{{"increment":{}}}"#, object("1", count));
+        request(&[intent("m", "k", ops(&body))])
+    };
+    assert_eq!(store.send(expiring(increment(5000))), None);
+    store.now_ms += 5000;
+    let start = store.regions.commands[1].len();
+    assert_eq!(store.send(increment(1)), None);
+    assert!(most_changed(&store.regions, 1, start) <= 10);
+}
+
+#[test]
+fn a_majority_delete_and_the_next_write_change_few_slots_in_each_command() {
+    let fields = object("#", 600);
+    for (name, create, small) in [
+        ("d", put(&fields), put(r#"{"f7":1}"#)),
+        (
+            "m",
+            ops(&format!(r#"{{"put":{fields}}}"#)),
+            ops(r#"{"put":{"f7":1}}"#),
+        ),
+    ] {
+        let mut store = Store::deferring(THRESHOLD);
+        assert_eq!(store.send(request(&[intent(name, "k", create)])), None);
+        let starts = [0, 1].map(|place| store.regions.commands[place].len());
+        for action in [Action::Delete, small] {
+            assert_eq!(store.send(request(&[intent(name, "k", action)])), None);
+        }
+        for (place, start) in starts.into_iter().enumerate() {
+            assert!(most_changed(&store.regions, place, start) <= 3);
+        }
+    }
+}
+
 struct Store {
     regions: Regions,
     connected: Vec<usize>,
@@ -232,6 +303,21 @@ impl Store {
         store.declare(&[0, 1, 2], collections);
         store.elect();
         store.round(Vec::new());
+        store
+    }
+
+    fn deferring(threshold: usize) -> Store {
+        let collections = [
+            ("d", DataType::Document),
+            ("m", DataType::Map),
+            ("cache", DataType::Mixed),
+        ];
+        let mut store = Store::new(
+            &collections.map(|(name, data_type)| collection(name, data_type, Rules::default())),
+        );
+        for seat in &mut store.regions.seats {
+            seat.set_deferred_deletes_min(threshold);
+        }
         store
     }
 
@@ -301,13 +387,14 @@ impl Store {
     fn replicate(&mut self) {
         for &from in &self.connected {
             for &to in &self.connected {
-                let frames = self
-                    .regions
-                    .lacking(from, to)
-                    .into_iter()
-                    .map(|one| one.frame)
-                    .collect();
-                assert_eq!(self.regions.send(from, to, frames).early, 0);
+                let is_delivered = (0..1000).any(|_| {
+                    let lacking = self.regions.lacking(from, to).into_iter();
+                    let frames = lacking.map(|one| one.frame).collect();
+                    let merged = self.regions.send(from, to, frames);
+                    assert_eq!(merged.early, 0);
+                    merged.skipped == 0
+                });
+                assert!(is_delivered);
             }
         }
     }

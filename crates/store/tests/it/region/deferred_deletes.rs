@@ -10,7 +10,7 @@ use atoll_core::expiry::Expiry;
 use atoll_core::intent::{Action, Intent, Precondition};
 use atoll_core::state::SlotName;
 use atoll_core::types::mixed::{Batch, Keyspace as _};
-use atoll_core::{Level, MemberState, UpdateDelete, types, view};
+use atoll_core::{Level, MemberState, UpdateDelete, types, view, wire};
 use atoll_dice::Dice;
 use atoll_store::engine::Family;
 use atoll_store::mixed::Space;
@@ -75,11 +75,13 @@ fn each_command_changes_few_slots_and_concurrent_writes_survive() {
 
     let mut follower = Seat::new(Kind::Memory, &identity(1));
     follower.install(&regions.seats[1], 64 << 10);
-    // The first field and the contested one are not deferred, which leaves 198.
+    // The contested field is not deferred.
     for slice in 0..=20 {
         follower.restart();
+        follower.set_deferred_deletes_min(THRESHOLD);
         let after = slots(&follower);
-        assert!((1..=10).contains(&after.difference(&before).count()));
+        let changed = after.difference(&before).count();
+        assert!((1..=10).contains(&changed), "{changed} in step {slice}");
         before = after;
         assert_eq!(
             read(&follower, "hlen k;hget k 6;hexists k 98", 4),
@@ -104,16 +106,16 @@ fn only_a_write_to_the_deleted_key_waits_for_its_slices() {
 }
 
 #[test]
-fn a_fingerprint_is_valid_once_its_collection_has_no_slices() {
+fn a_fingerprint_that_was_read_during_the_slices_stays_valid() {
     let mut regions = with_hash();
     regions.write(0, 2, &redis("del k"));
     let engine = regions.seats[0].engine().clone();
     assert!(deferred::exist_in(&*engine, &name("cache")).unwrap());
     assert!(!deferred::exist_in(&*engine, &name("cach")).unwrap());
+    let slots = query::slots(&*engine, &name("cache"), &key("k")).unwrap();
+
     regions.upkeep(0, &Upkeep::ContinueDeletes);
     assert!(!deferred::exist_in(&*engine, &name("cache")).unwrap());
-
-    let slots = query::slots(&*engine, &name("cache"), &key("k")).unwrap();
     let restore = provided(
         Precondition::Matches(view::fingerprint(&slots)),
         intent("cache", "k", put(r#"{"hash": {"a": "b"}}"#)),
@@ -346,7 +348,19 @@ fn play_step(
         9..13 if collection == "cache" => intents = transaction(&mut dice),
         _ => intents.extend((0..=dice.below(2)).map(|_| change(&mut dice, collection))),
     }
+    narrow(&mut dice, regions, &mut intents);
     (!intents.is_empty()).then(|| write(regions, place, ms, &intents).1)
+}
+
+/// Sometimes gives HTTP writes the context of a recent read.
+pub(super) fn narrow(dice: &mut Dice, regions: &Regions, intents: &mut [Intent]) {
+    let recent = dice.pick(&regions.written[regions.written.len().saturating_sub(4)..]);
+    let context = wire::decode_entry(recent).unwrap().dependencies;
+    if dice.one_in(3) && matches!(Batch::of(intents), Ok(None)) {
+        for intent in intents {
+            intent.context = Some(context.clone());
+        }
+    }
 }
 
 /// Proposes a request until it runs. Also returns how often it was skipped.
@@ -381,6 +395,7 @@ pub(super) fn observe(seat: &Seat, collection: &str, ms: u64) -> Vec<String> {
     index.retain(|(_, key, _)| key.starts_with(b"field/"));
     let mut facts = vec![
         format!("{:?}", types::answer(&lens, &slots)),
+        view::fingerprint(&slots).to_string(),
         format!(
             "{:?}",
             read(seat, "dbsize;type k;hgetall k;hmget k r2 r5;zscore k 4", ms)

@@ -10,8 +10,9 @@ use atoll_store::{Command, Outcome, Upkeep, query};
 
 use super::commands::{configure, intent, key, name, patch, put, spec};
 use super::deferred_deletes::{
-    THRESHOLD, check_replay, deferring, has_slices, observe, slots, write,
+    THRESHOLD, check_replay, deferring, has_slices, narrow, observe, slots, write,
 };
+use super::deferred_steps::object;
 use super::engines::Seat;
 use super::large::{elements_left, expire, stabilize};
 use super::regions::Regions;
@@ -48,7 +49,7 @@ fn deferred_and_immediate_clearing_look_the_same_after_every_step() {
         }
         check_replay(&lazy, 2);
     }
-    assert!(steps_with_slices > 40, "{steps_with_slices}");
+    assert!(steps_with_slices > 200, "{steps_with_slices}");
 }
 
 #[test]
@@ -173,13 +174,15 @@ fn play_step(regions: &mut Regions, place: usize, ms: u64, seed: u64) -> Option<
         1..3 => stabilize(regions),
         3 => assert!((0..1000).any(|_| !expire(regions, place, ms))),
         4 => drop(regions.apply(place, Command::Upkeep(Upkeep::ContinueDeletes))),
-        _ => intents.extend((0..=dice.below(4) / 3).map(|_| draw_change(&mut dice))),
+        _ => intents.extend((0..=dice.below(3)).map(|_| draw_change(&mut dice))),
     }
+    narrow(&mut dice, regions, &mut intents);
     (!intents.is_empty()).then(|| write(regions, place, ms, &intents).1)
 }
 
-fn draw_change(dice: &mut Dice) -> Intent {
-    let object = fields(dice.index(8), dice.index(2));
+pub(super) fn draw_change(dice: &mut Dice) -> Intent {
+    let value = *dice.pick(&["0", "1", r#"{"a":1}"#]);
+    let object = object(value, dice.index(8));
     let action = match dice.below(8) {
         0..2 => return change(Action::Delete),
         2..4 => put(&object),
@@ -198,8 +201,7 @@ fn change(action: Action) -> Intent {
 }
 
 fn fields(count: usize, value: usize) -> String {
-    let fields = Vec::from_iter((0..count).map(|n| format!(r#""f{n}":{value}"#)));
-    format!("{{{}}}", fields.join(","))
+    object(&value.to_string(), count)
 }
 
 /// The Document and its fingerprint.

@@ -329,8 +329,12 @@ fn an_expired_key_of_many_counters_or_values_is_removed_with_small_entries() {
         }
         assert!(regions.written.iter().all(|frame| frame.len() < 1 << 20));
         regions.settle();
-        for seat in &regions.seats {
-            assert_eq!(elements_left(seat), usize::from(is_rewritten));
+        for place in 0..2 {
+            regions.upkeep(place, &Upkeep::ContinueDeletes);
+            assert_eq!(
+                elements_left(&regions.seats[place]),
+                usize::from(is_rewritten)
+            );
         }
         check_replay(&regions, Kind::Memory, 1 << 20);
     }

@@ -21,6 +21,7 @@ mod counter_gc;
 mod counting;
 mod deferred_deletes;
 mod deferred_documents;
+mod deferred_steps;
 mod deleted_fields;
 mod drop_copies;
 mod engines;
