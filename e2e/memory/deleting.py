@@ -6,6 +6,7 @@ Prints the worst latency of small writes to another collection. Fails if a node 
 
 import argparse
 import contextlib
+import signal
 import sys
 import tempfile
 import time
@@ -33,6 +34,7 @@ def main() -> None:
     parser.add_argument("--only", default="", help="run only the situations whose name contains this text")
     parser.add_argument("--verify", action="store_true", help="after each situation, restart all four regions and compare them")
     options = parser.parse_args()
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit("interrupted"))
     situations = [one for one in plan(10_000 // options.shrink) if options.only in one[0]]
     COLLECTIONS.append(MAJORITY)
     print(row("Situation", "Small write, ms", "In another region, ms", "Time, s", "eu, MiB", "us, MiB", "small, MiB", "Result"))
@@ -94,6 +96,8 @@ def measure(options: argparse.Namespace, situation: Situation) -> str:
         for node in nodes:
             wait_until(partial(has, node, "/readyz"), nodes)
         wait_for_replication(nodes)
+        # The first consensus round needs all regions.
+        wait_until(partial(web("PUT", "/v1/collections/agreed/keys/first", {}), nodes[0]), nodes)
         down = nodes[2]
         live = [node for node in nodes if node is not down]
         down.kill()

@@ -310,8 +310,8 @@ pub trait WriteState: ReadState {
         Ok(())
     }
 
-    /// Applies the slices of one slot, and must precede the read for any change below a root. Returns whether there were any. The store
-    /// has then [released memory](WriteState::release_memory).
+    /// Applies the slices of one slot, and must precede the read for any change below a root. Returns whether a copy from an earlier
+    /// read must be read again. The store may [release memory](WriteState::release_memory).
     ///
     /// # Errors
     /// When the storage fails.

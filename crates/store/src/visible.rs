@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use atoll_core::DataType;
+use atoll_core::{DataType, Path, Slot};
 
 use crate::engine::{Direction, EngineError, Family, Read, Visit};
 use crate::error::StoreError;
@@ -18,13 +18,6 @@ pub(crate) struct Visible<'a> {
     read: &'a dyn Read,
     deferred: Deferred,
     preview: Preview,
-}
-
-/// What readers get in place of a stored record.
-enum Shown {
-    Unchanged,
-    Changed(Vec<u8>),
-    Nothing,
 }
 
 /// One pass over a range of stored slots.
@@ -97,11 +90,8 @@ impl<'a> Visible<'a> {
                     missing = Some((root, key.to_vec()));
                     return ControlFlow::Break(());
                 };
-                match show(section, &key[root.len()..], record) {
-                    Shown::Unchanged => visit(key, record),
-                    Shown::Changed(record) => visit(key, &record),
-                    Shown::Nothing => ControlFlow::Continue(()),
-                }
+                let changed: Option<Vec<u8>> = changed(section, &key[root.len()..], record);
+                visit(key, changed.as_deref().unwrap_or(record))
             })?;
             let Some((root, key)) = missing else {
                 return Ok(());
@@ -124,11 +114,8 @@ impl Read for Visible<'_> {
             return Ok(stored);
         };
         let section: Arc<Section> = self.section(root, key)?;
-        Ok(match show(&section, &key[root.len()..], record) {
-            Shown::Unchanged => stored,
-            Shown::Changed(record) => Some(record.into()),
-            Shown::Nothing => None,
-        })
+        let changed: Option<Vec<u8>> = changed(&section, &key[root.len()..], record);
+        Ok(changed.map(Bytes::from).or(stored))
     }
 
     fn reserve_memory(&self, bytes: usize) -> Result<(), EngineError> {
@@ -177,20 +164,14 @@ impl Read for Visible<'_> {
     }
 }
 
-/// A corrupt record stays unchanged, so that its reader reports it.
-fn show(section: &Section, path: &[u8], record: &[u8]) -> Shown {
+/// The final record of a slot, if it differs. A corrupt record stays unchanged, so that its reader reports it. An emptied slot keeps
+/// a record, so that it counts towards the limits of a scan.
+fn changed(section: &Section, path: &[u8], record: &[u8]) -> Option<Vec<u8>> {
     if !section.has_slices() {
-        return Shown::Unchanged;
+        return None;
     }
-    let (Ok(path), Ok(mut slot)) = (
-        slot_key::decode_path(path),
-        slot::decode(Bytes::copy_from_slice(record)),
-    ) else {
-        return Shown::Unchanged;
-    };
-    match section.apply(&path, &mut slot) {
-        None => Shown::Unchanged,
-        Some(_) if slot.is_empty() => Shown::Nothing,
-        Some(_) => Shown::Changed(slot::encode_checked(&slot)),
-    }
+    let path: Path = slot_key::decode_path(path).ok()?;
+    let mut slot: Slot = slot::decode(Bytes::copy_from_slice(record)).ok()?;
+    section.apply(&path, &mut slot)?;
+    Some(slot::encode_checked(&slot))
 }

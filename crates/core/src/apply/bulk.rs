@@ -118,18 +118,15 @@ impl EntryWrite<'_> {
                 slot.siblings.retain(|version| !self.has_seen(version.dot));
                 continue;
             }
-            if !slot.history.iter().all(|end| seen.covers(end.last)) {
+            let is_plain = |version: &Version| {
+                version.dot != own && seen.covers(version.dot) && version.conflict.partner.is_none()
+            };
+            if !slot.history.iter().all(|end| seen.covers(end.last))
+                || !slot.siblings.iter().all(is_plain)
+            {
                 return None;
             }
-            for version in std::mem::take(&mut slot.siblings) {
-                if version.dot == own
-                    || !seen.covers(version.dot)
-                    || version.conflict.partner.is_some()
-                {
-                    return None;
-                }
-                superseded.push(version.superseded(own));
-            }
+            superseded.extend(slot.siblings.drain(..).map(|one| one.superseded(own)));
             slot.insert(self.version(write));
         }
         Some(superseded)

@@ -89,7 +89,9 @@ impl EntryWrite<'_> {
 
     /// Whether the removals of a slot leave nothing that concerns an index or the ledger.
     fn leaves_nothing(&self, writes: &[Cow<'_, SlotWrite>], path: &Path, mut slot: Slot) -> bool {
+        // Pruning can remove a slot that has only history, and slices apply only to stored slots.
         is_deferrable(path, &slot)
+            && !(slot.siblings.is_empty() && slot.counter.is_empty())
             && self.remove_seen(writes, &mut slot).is_some()
             && !is_live(&slot)
             && !hidden_increments::are_in(path, &slot)

@@ -124,17 +124,18 @@ impl Range {
         direction: Direction,
     ) -> Result<Option<Range>, StoreError> {
         let mut found = None::<(Bytes, Bytes)>;
-        read.scan(
-            Family::Meta,
-            Bound::Excluded(&slice_key(after)),
-            Bound::Included(&slice_key(last)),
-            direction,
-            &mut |key, record| {
-                let to = Bytes::copy_from_slice(&key[SLICES.len()..]);
-                found = Some((to, Bytes::copy_from_slice(record)));
-                ControlFlow::Break(())
-            },
-        )?;
+        let mut visit = |key: &[u8], record: &[u8]| {
+            let to = Bytes::copy_from_slice(&key[SLICES.len()..]);
+            found = Some((to, Bytes::copy_from_slice(record)));
+            ControlFlow::Break(())
+        };
+        let (after, last) = (slice_key(after), slice_key(last));
+        let (from, to) = (Bound::Excluded(&after[..]), Bound::Included(&last[..]));
+        match direction {
+            // A reader keeps one range at a time, and a metered scan would add them all up.
+            Direction::Forward => read.scan_uncached(Family::Meta, from, to, &mut visit)?,
+            Direction::Backward => read.scan(Family::Meta, from, to, direction, &mut visit)?,
+        }
         let Some((to, record)) = found else {
             return Ok(None);
         };

@@ -98,11 +98,13 @@ impl Transaction<'_> {
 
     /// See [`atoll_core::state::WriteState::apply_deferred`].
     pub(super) fn finish_slot(&mut self, at: &SlotName) -> Result<bool, StoreError> {
+        // The caller's page may be older than the step that finished the whole key.
+        let may_be_stale: bool = self.single_slice_bytes > SINGLE_BYTES_MAX;
         let Some(root) = self.deferred_root(at)? else {
-            return Ok(false);
+            return Ok(may_be_stale);
         };
         if self.preview(at, &mut self.stored_slot(at)?)?.is_none() {
-            return Ok(false);
+            return Ok(may_be_stale);
         }
         let key = Bytes::from(slot_key::encode(at));
         let section = self.preview.section(&self.base, &root, &key)?;

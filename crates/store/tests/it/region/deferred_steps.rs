@@ -3,6 +3,7 @@
 use atoll_core::expiry::Expiry;
 use atoll_core::intent::{Action, Intent};
 use atoll_core::{UpdateDelete, VersionVector};
+use atoll_store::records::slot;
 use atoll_store::{Command, Upkeep};
 
 use super::commands::{having_seen, intent, ops, patch, put};
@@ -122,6 +123,42 @@ fn a_batch_that_writes_most_deleted_fields_again_leaves_no_copies_of_slices() {
         assert!(!has_slices(seat));
         assert_eq!(elements_left(seat), 8000);
     }
+}
+
+#[test]
+fn a_count_that_finishes_the_key_midway_keeps_the_history_of_its_page() {
+    let [lazy, eager] = [6000, usize::MAX].map(|threshold| {
+        let mut regions = deferring(2, UpdateDelete::UpdateWins, threshold);
+        let both = format!(r#"{{"a":{0},"b":{0}}}"#, object("#", 4000));
+        regions.write(0, 1, &[on("d", put(&both))]);
+        let emptied = on("d", put(r#"{"a":{},"b":{}}"#));
+        regions.write(0, 2, &[emptied, on("d", patch(r#"{"a":null}"#))]);
+        regions.upkeep(0, &Upkeep::ContinueDeletes);
+        let stored = slots(&regions.seats[0]).into_iter();
+        Vec::from_iter(stored.map(|(_, _, record)| slot::decode(record).unwrap().inline_history))
+    });
+    assert!(lazy == eager);
+}
+
+#[test]
+fn a_tombstone_is_kept_if_pruning_removes_its_slot_before_the_steps() {
+    let mut regions = deferring(2, UpdateDelete::UpdateWins, THRESHOLD);
+    regions.write(0, 1, &[on("d", put(&object("#", 200)))]);
+    stabilize(&mut regions);
+    regions.write(0, 2, &[on("d", Action::Delete)]);
+    regions.write(0, 3, &[on("d", put("{}"))]);
+    regions.upkeep(0, &Upkeep::ContinueDeletes);
+    regions.write(1, 4, &[on("d", put("{}"))]);
+    regions.settle();
+    for place in 0..2 {
+        regions.tell_stable(place);
+    }
+    regions.truncate(0);
+    let [first, second] = [0, 1].map(|place| {
+        regions.upkeep(place, &Upkeep::ContinueDeletes);
+        shown(&**regions.seats[place].engine()).slots.len()
+    });
+    assert_eq!((first, second), (201, 201));
 }
 
 #[test]
