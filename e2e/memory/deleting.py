@@ -36,6 +36,8 @@ def main() -> None:
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("interrupted"))
     situations = [one for one in plan(10_000 // options.shrink) if options.only in one[0]]
+    if not situations:
+        sys.exit(f"no situation's name contains {options.only!r}")
     COLLECTIONS.append(MAJORITY)
     print(row("Situation", "Small write, ms", "In another region, ms", "Time, s", "eu, MiB", "us, MiB", "small, MiB", "Result"))
     results = [measure(options, situation) for situation in situations]

@@ -333,7 +333,11 @@ impl Transaction<'_> {
             let mut batch = Batch::new();
             let range: Range = stored.cut(&start, &end, &mut batch);
             self.base.write(batch)?;
-            for slice in range.slices()? {
+            for (position, slice) in range.slices()?.into_iter().enumerate() {
+                // Pruning counts a slot's writes by spill, which must not depend on memory.
+                if position > 0 {
+                    self.spill()?;
+                }
                 slice.apply(self, &paths)?;
             }
             from = range.to;

@@ -133,7 +133,7 @@ fn a_count_that_finishes_the_key_midway_keeps_the_history_of_its_page() {
         regions.write(0, 1, &[on("d", put(&both))]);
         let emptied = on("d", put(r#"{"a":{},"b":{}}"#));
         regions.write(0, 2, &[emptied, on("d", patch(r#"{"a":null}"#))]);
-        regions.upkeep(0, &Upkeep::ContinueDeletes);
+        assert!(!has_slices(&regions.seats[0]));
         let stored = slots(&regions.seats[0]).into_iter();
         Vec::from_iter(stored.map(|(_, _, record)| slot::decode(record).unwrap().inline_history))
     });
@@ -154,6 +154,11 @@ fn a_tombstone_is_kept_if_pruning_removes_its_slot_before_the_steps() {
         regions.tell_stable(place);
     }
     regions.truncate(0);
+    let stored = slots(&regions.seats[0]).into_iter();
+    let mut fields = stored
+        .skip(1)
+        .map(|(_, _, record)| slot::decode(record).unwrap());
+    assert!(fields.all(|field| field.history.is_empty()));
     let [first, second] = [0, 1].map(|place| {
         regions.upkeep(place, &Upkeep::ContinueDeletes);
         shown(&**regions.seats[place].engine()).slots.len()
