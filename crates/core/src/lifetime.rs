@@ -11,7 +11,7 @@ mod lost_renewal;
 mod replacement;
 mod sparing;
 
-pub use self::discarded::Discarded;
+pub use self::discarded::{Discarded, expiry_row_id};
 pub use self::replacement::ExpiringRoot;
 use crate::content::Content;
 use crate::counter::Floor;

@@ -7,7 +7,7 @@ use crate::conflict::conflict_id;
 use crate::content::Class;
 use crate::provenance::Precedence;
 use crate::slot::{HELD_DIVISOR, Partner};
-use crate::state::{LedgerRow, ReadState, SlotName, WriteState};
+use crate::state::{ConflictId, LedgerRow, ReadState, SlotName, WriteState};
 use crate::view::{Answer, Lens};
 use crate::{Dot, Entry, Path, Quote, Slot, Value, Version, types};
 
@@ -86,7 +86,7 @@ impl Discarded {
         root: SlotName,
     ) -> Result<usize, S::Error> {
         let second = self.removal.unwrap_or_else(|| entry.as_partner());
-        let id = conflict_id(&root, self.version.dot, second.dot);
+        let id = expiry_row_id(&root, self.version.dot, second.dot);
         let is_new = state.ledger_row(id)?.is_none();
         if !is_new && self.value.is_none() {
             return Ok(0);
@@ -152,7 +152,7 @@ impl Entry {
             let removal = data.removal.unwrap_or_else(|| self.as_partner());
             let root = operation.slot(&Path::root());
             Some(Quote {
-                conflict: conflict_id(&root, data.version.dot, removal.dot),
+                conflict: expiry_row_id(&root, data.version.dot, removal.dot),
                 value: data.value.clone()?,
             })
         })
@@ -172,6 +172,14 @@ impl LedgerRow {
     pub fn is_expiry(&self) -> bool {
         self.classes.1 == Class::Swept
     }
+}
+
+/// Unlike [`conflict_id`], it depends on the order of the dots, because two entries can each remove the other's data.
+#[must_use]
+pub fn expiry_row_id(root: &SlotName, version: Dot, removal: Dot) -> ConflictId {
+    let mut bytes: Vec<u8> = conflict_id(root, version, removal).0.to_be_bytes().into();
+    bytes.push(u8::from(version < removal));
+    ConflictId(twox_hash::XxHash3_128::oneshot(&bytes))
 }
 
 fn knows_lineage(update: &Version, other: &Version) -> bool {

@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 
 use atoll_core::conflict::conflict_id;
 use atoll_core::content::Class;
+use atoll_core::lifetime::expiry_row_id;
 use atoll_core::retries::Retraction;
 use atoll_core::slot::Partner;
 use atoll_core::state::{ConflictId, LedgerRow, SlotName};
@@ -45,7 +46,7 @@ pub(crate) fn check(region: &Snapshot, book: &Book, trimmed: Timestamp) -> Resul
     }
     for row in book.entries().flat_map(expiry_rows) {
         rows.insert(
-            conflict_id(&row.at, row.first.dot, row.second.dot),
+            expiry_row_id(&row.at, row.first.dot, row.second.dot),
             (row, None),
         );
     }

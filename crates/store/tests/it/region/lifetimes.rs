@@ -10,7 +10,7 @@ use super::commands::{all_types, at, configure, intent, key, name, patch, put};
 use super::recovery::come_back;
 use super::redis_clients::Pair;
 use super::regions::Regions;
-use super::shown::conflicts;
+use super::shown::{conflicts, shown};
 
 /// A key, a write of the item `#`, and a read that lists or sums the items.
 const TYPES: [(&str, &str, &str); 9] = [
@@ -605,6 +605,24 @@ fn a_lost_renewal_gets_its_row_without_the_renewing_or_the_removing_region() {
             assert_eq!(discarded(&mut pair).len(), 1, "{write}");
         }
     }
+}
+
+#[test]
+fn two_writes_that_remove_each_others_renewed_items_get_a_row_each() {
+    let mut pair = Pair::among(3, None);
+    for place in 0..2 {
+        pair.run(place, 10, &format!("sadd k {place}; pexpire k 90"));
+        pair.run(place, 200, "sadd k new");
+    }
+    pair.run(2, 20, "sadd k 2; pexpire k 900");
+    for (from, to) in [(2, 0), (2, 1), (0, 1), (1, 0)] {
+        pair.0.deliver(from, to, usize::MAX);
+    }
+    pair.0.settle();
+    let [first, second] = [0, 1].map(|place| shown(&**pair.0.seats[place].engine()).ledger);
+    assert_eq!(first, second);
+    let dots = Vec::from_iter(first.iter().map(|(_, row)| (row.first.dot, row.second.dot)));
+    assert!(dots.iter().any(|&(a, b)| dots.contains(&(b, a))));
 }
 
 #[test]
