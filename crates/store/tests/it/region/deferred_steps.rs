@@ -167,6 +167,21 @@ fn a_tombstone_is_kept_if_pruning_removes_its_slot_before_the_steps() {
 }
 
 #[test]
+fn stacked_slices_leave_the_same_history_with_any_memory() {
+    let mut regions = deferring(2, UpdateDelete::UpdateWins, THRESHOLD);
+    let create = expiring(on("d", put(&object("#", 200))));
+    let create = having_seen(regions.applied(0).clone(), create);
+    // Counting these equal siblings leaves no history. Clearing them then leaves more history than one write prunes.
+    for ms in 1..=12 {
+        regions.write(0, ms, std::slice::from_ref(&create));
+    }
+    regions.write(0, LATER_MS, &[on("d", put("{}"))]);
+    stabilize(&mut regions);
+    assert!(regions.upkeep(0, &Upkeep::ContinueDeletes) > 1);
+    check_replay(&regions, THRESHOLD);
+}
+
+#[test]
 fn removing_a_small_part_of_a_hash_does_not_rebuild_its_index() {
     let mut regions = deferring(2, UpdateDelete::UpdateWins, THRESHOLD);
     regions.write(0, 1, &[hash()]);
