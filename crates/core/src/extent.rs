@@ -175,19 +175,22 @@ pub(crate) fn reset_bytes(path: &Path, slot: &Slot) -> usize {
 
 /// Refuses an entry that leaves many versions of its own region side by side in a slot. Only a context that one client
 /// repeats for ever does so: whoever writes without one has seen all that the region has. `state` is the origin's, with
-/// the entry applied; what regions write at the same time is never refused.
+/// the entry applied; what regions write at the same time is never refused. `most_siblings` is the largest number of
+/// versions in a slot that the entry has stored.
 ///
 /// # Errors
 /// When the state cannot be read.
 pub fn check_versions<S: ReadState>(
     state: &S,
     entry: &Entry,
+    most_siblings: usize,
 ) -> Result<Result<(), Rejection>, S::Error> {
     let narrowed = entry.operations.iter().filter(|o| o.context.is_some());
     for (operation, write) in narrowed.flat_map(|o| o.writes.stream().map(move |write| (o, write)))
     {
-        // The removals of a large key replace versions, and reading each of its slots again would delay other writes.
+        // A removal adds no bytes, and reading each slot of a large key again would delay other writes.
         if write.deletes()
+            && most_siblings <= VERSIONS_MAX
             && entry.level >= Level::BULK_DELETES
             && operation.writes.len() > PARTS_MAX
         {

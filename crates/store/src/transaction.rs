@@ -107,6 +107,8 @@ pub(crate) struct Transaction<'a> {
     preview: Preview,
     /// What the current entry has spent on applying the slices of single slots.
     single_slice_bytes: usize,
+    /// The most versions in a slot that the current entry has stored. Bulk writes and slices add no sibling to a slot.
+    pub(crate) most_siblings: usize,
     /// The bytes of history that a slot may hold. 0 before level 10.
     pub(crate) inline_history_max: usize,
     /// Whether long lists of discounts move into separate records. From level 10.
@@ -173,6 +175,7 @@ impl<'a> Transaction<'a> {
             may_have_deferred: true,
             preview: Preview::default(),
             single_slice_bytes: 0,
+            most_siblings: 0,
             inline_history_max: 0,
             moves_discounts: false,
             spent: Cell::new(0),
@@ -237,6 +240,7 @@ impl<'a> Transaction<'a> {
     pub(crate) fn begin(&mut self) {
         self.forbid_rollback();
         self.single_slice_bytes = 0;
+        self.most_siblings = 0;
         self.hidden_increments.clear();
         self.mixed.clear();
         self.values.fresh.clear();
@@ -682,6 +686,7 @@ impl WriteState for Transaction<'_> {
 
     fn put_slot(&mut self, at: &SlotName, slot: Slot) {
         self.note_mixed(at);
+        self.most_siblings = self.most_siblings.max(slot.siblings.len());
         if hidden_increments::are_in(&at.path, &slot) {
             self.hidden_increments.insert(slot_key::encode(at));
         }

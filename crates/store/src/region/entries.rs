@@ -214,7 +214,8 @@ impl Work<'_> {
         let stable = (!is_rewritten && !self.awaits_anybody()).then_some(&self.next.stable);
         deleted_fields::choose(&self.tx, &mut entry, stable).map_err(Failure::State)?;
         deleted_fields::count(&mut self.tx, &entry).map_err(Failure::State)?;
-        extent::check_versions(&self.tx, &entry).map_err(Failure::State)??;
+        extent::check_versions(&self.tx, &entry, self.tx.most_siblings)
+            .map_err(Failure::State)??;
         match self
             .check_constraints(&watched, &mut entry, now.millis())
             .map_err(Failure::State)?

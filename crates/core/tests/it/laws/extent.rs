@@ -123,7 +123,7 @@ fn a_context_that_is_repeated_does_not_pile_up_versions_for_ever() {
         let mut write = |context| {
             let changes = [(key("k"), put(value.clone()))];
             let entry = world.write(0, &changes, context).unwrap().unwrap();
-            check_versions(&world.replicas[0].state, &entry).unwrap()
+            check_versions(&world.replicas[0].state, &entry, usize::MAX).unwrap()
         };
         let saw_nothing = || Some(VersionVector::new());
         for _ in 0..fit {

@@ -1,14 +1,15 @@
 //! A write that is refused leaves no trace, and neither does one that has nothing to do.
 
 use atoll_core::extent::VERSIONS_MAX;
-use atoll_core::intent::{Precondition, Rejection};
-use atoll_core::{Policy, UpdateDelete, VersionVector};
+use atoll_core::intent::{Action, PARTS_MAX, Precondition, Rejection};
+use atoll_core::{Level, Policy, UpdateDelete, VersionVector};
 use atoll_store::{Command, Outcome, Request, Written};
 use proptest::prelude::*;
 
 use super::commands::{all_types, at, configure, having_seen, intent, ops, provided, put, request};
 use super::engines::{Kind, Seat, check, identity};
 use super::history::{History, Mix, REGIONS, holds, play};
+use super::large::{numbers, redis, regions_with};
 use super::regions::Regions;
 
 /// Caught: no roll-back of a refused request; one that leaves the ledger, or the history.
@@ -179,4 +180,27 @@ fn a_context_that_is_repeated_for_ever_is_refused() {
     }
     assert!(seat.write(0, &[write()]).is_ok());
     assert!(seat.write(0, &[saw_nothing()]).is_ok());
+}
+
+#[test]
+fn a_large_delete_with_a_repeated_context_is_rejected_at_the_version_limit() {
+    let mut regions = regions_with(1, Level::NEWEST, UpdateDelete::UpdateWins);
+    let old = regions.applied(0).clone();
+    let seat = &mut regions.seats[0];
+    let field = having_seen(
+        old.clone(),
+        intent("cache", "k", put(r#"{"hash":{"a":"1"}}"#)),
+    );
+    for _ in 0..VERSIONS_MAX {
+        assert!(seat.write(1, std::slice::from_ref(&field)).is_ok());
+    }
+    let fill = format!("hset k {}", numbers(2 * PARTS_MAX, 1));
+    assert!(seat.write(2, &redis(&fill)).is_ok());
+    let delete = || intent("cache", "k", Action::Delete);
+    let rejected = seat.write(3, &[having_seen(old, delete())]);
+    assert!(
+        matches!(rejected, Err(Rejection::PreconditionFailed(_))),
+        "{rejected:?}"
+    );
+    assert!(seat.write(3, &[delete()]).is_ok());
 }
