@@ -16,6 +16,8 @@ use crate::{Operation, Path, Slot, SlotWrite};
 const SCANNED_PER_WRITE: usize = 16;
 /// By how much a part of an expiry may be smaller than another deferred delete, because one command can have all parts of a key.
 const PART_DIVISOR: usize = 128;
+/// The first drops, up to this fraction of the threshold, apply at once. A key with deferred drops is finished before its next write.
+const DROPS_DIVISOR: usize = 8;
 /// By how many the other writes may outnumber the removals.
 const OTHER_WRITES_MAX: usize = 32 << 10;
 /// The bytes of paths in a slice, for each element of the bulk threshold. A reader of one slot decodes its whole slice.
@@ -28,6 +30,8 @@ struct Deferral<'a> {
     written: BTreeSet<Path>,
     /// Those among them whose writes also change the slots below.
     subtrees: BTreeSet<Path>,
+    /// How many more drops apply at once.
+    drops_left: usize,
     survivors: Survivors,
     immediate: Vec<usize>,
     slices: Vec<Vec<usize>>,
@@ -42,23 +46,22 @@ impl EntryWrite<'_> {
         index: &mut u32,
     ) -> Result<Option<usize>, S::Error> {
         let operation: &Operation = self.operation;
-        let Some(removals_min) = self
-            .deferred_min(state)
-            .map(|min| {
-                if operation.is_partial_expiry() {
-                    min.div_ceil(PART_DIVISOR)
-                } else {
-                    min
-                }
-            })
-            .filter(|min| operation.writes.len() >= *min)
-        else {
+        let Some(threshold) = self.deferred_min(state) else {
             return Ok(None);
         };
+        let removals_min: usize = if operation.is_partial_expiry() {
+            threshold.div_ceil(PART_DIVISOR)
+        } else {
+            threshold
+        };
+        if operation.writes.len() < removals_min {
+            return Ok(None);
+        }
         let mut plan = Deferral {
             write: *self,
             written: BTreeSet::new(),
             subtrees: BTreeSet::new(),
+            drops_left: threshold.div_ceil(DROPS_DIVISOR),
             survivors: Survivors::new(!operation.is_partial_expiry()),
             immediate: Vec::new(),
             slices: Vec::new(),
@@ -177,6 +180,7 @@ impl Deferral<'_> {
                 let is_untouched = was_live && named.is_empty() && Kind::of(&path).is_some();
                 if named.is_empty()
                     || self.has_other_write(&path)
+                    || self.counts_early_drop(&writes)
                     || !write.leaves_nothing(&writes, &path, slot)
                 {
                     self.immediate.append(&mut named);
@@ -205,6 +209,14 @@ impl Deferral<'_> {
         }
         self.immediate.extend(removals.map(|(offset, _)| offset));
         Ok(!self.slices.is_empty())
+    }
+
+    /// Whether a slot's writes drop an element that is among the first few.
+    fn counts_early_drop(&mut self, writes: &[Cow<'_, SlotWrite>]) -> bool {
+        let is_drop = |write: &Cow<'_, SlotWrite>| matches!(**write, SlotWrite::Drop { .. });
+        let is_early: bool = self.drops_left > 0 && writes.iter().any(is_drop);
+        self.drops_left -= usize::from(is_early);
+        is_early
     }
 
     fn has_other_write(&self, path: &Path) -> bool {

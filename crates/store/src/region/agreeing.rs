@@ -107,6 +107,10 @@ impl Work<'_> {
         self.group.damaged.extend(damaged);
         // Its effects can fill apply's pool, and the proposal copies its entries.
         drop(draft);
+        // The draft has finished these keys in its own copy. Otherwise each later draft would do so again.
+        for (collection, key) in requests[..written.len()].iter().flat_map(Request::keys) {
+            self.tx.finish_drops(collection, key)?;
+        }
         round.last += frames.len() as u64;
         let first = frames.first().cloned();
         Ok(Outcome::Proposed(Box::new(Proposed {

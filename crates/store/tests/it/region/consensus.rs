@@ -210,7 +210,6 @@ fn consensus_can_add_to_a_counter_that_an_isolated_region_collects() {
     assert_eq!(read(&store.regions, ("hits", "k")).as_deref(), Some("3"));
 }
 
-/// Three regions. The first connected one leads.
 /// A majority write does not wait for the slices of its key, so it reads and changes slots that still lack theirs.
 #[test]
 fn majority_writes_give_the_same_results_with_deferred_deletes() {
@@ -265,6 +264,11 @@ fn a_majority_delete_and_the_next_write_change_few_slots_in_each_command() {
             ops(&format!(r#"{{"put":{fields}}}"#)),
             ops(r#"{"put":{"f7":1}}"#),
         ),
+        (
+            "m",
+            ops(&format!(r#"{{"put":{fields},"add":{{"s":[1]}}}}"#)),
+            ops(r#"{"put":{"f7":1}}"#),
+        ),
     ] {
         let mut store = Store::deferring(THRESHOLD);
         assert_eq!(store.send(request(&[intent(name, "k", create)])), None);
@@ -278,6 +282,21 @@ fn a_majority_delete_and_the_next_write_change_few_slots_in_each_command() {
     }
 }
 
+#[test]
+fn a_key_that_a_majority_draft_had_to_finish_stays_finished() {
+    let mut store = Store::deferring(THRESHOLD);
+    let sets = ops(&format!(r#"{{"add":{}}}"#, object("[1]", 600)));
+    let small = ops(r#"{"add":{"f7":[1]}}"#);
+    for (action, is_deferred) in [(sets, false), (Action::Delete, true), (small, false)] {
+        assert_eq!(store.send(request(&[intent("m", "k", action)])), None);
+        assert_eq!(has_slices(&store.regions.seats[0]), is_deferred);
+    }
+    let [leader, other] = [0, 1].map(|place| observe(&store.regions.seats[place], "m", 10));
+    assert_eq!(leader, other);
+    check_replay(&store.regions, THRESHOLD);
+}
+
+/// Three regions. The first connected one leads.
 struct Store {
     regions: Regions,
     connected: Vec<usize>,
