@@ -324,6 +324,20 @@ impl Read for Overlay<'_> {
         )
         .map(drop)
     }
+
+    fn scan_uncached(
+        &self,
+        family: Family,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        visit: &mut Visit<'_>,
+    ) -> Result<(), EngineError> {
+        // A metered reader charges an ordinary scan for every record.
+        if self.layers.is_empty() && self.engine.is_none() {
+            return self.stored.scan_uncached(family, from, to, visit);
+        }
+        self.scan(family, from, to, Direction::Forward, visit)
+    }
 }
 
 #[cfg(test)]
