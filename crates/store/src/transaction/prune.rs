@@ -89,11 +89,16 @@ impl Transaction<'_> {
     ) -> Result<(), StoreError> {
         self.spill_if_large()?;
         let at = slot_key::decode(key)?;
-        if !slots::has_remains(self.slots.get_mut().get(&self.base, &at)?) {
+        let slot: &Slot = self.slots.get_mut().get(&self.base, &at)?;
+        if !slots::has_remains(slot) {
             return Ok(());
         }
+        // A PUT with an old context compares a Document's field with the version that its only sibling has replaced. That sibling can
+        // be stable here only if a slice has stored it, or a delete was counted in it.
+        let keeps_history: bool = self.inline_history_max > 0
+            && matches!(&slot.siblings[..], [only] if only.provenance.lineage.is_some() && stable.covers(only.dot));
         let mut pruned = Pruned::default();
-        if !stable.is_empty() {
+        if !stable.is_empty() && !keeps_history {
             pruned = self.prune_slot(&at, key, LOOK_AT * times, stable)?;
         }
         if let Some(arrival) = due_at {

@@ -8,7 +8,7 @@ use atoll_core::{DataType, Path, Policy, UpdateDelete, Value, types};
 use atoll_dice::Dice;
 use atoll_store::{Command, Outcome, Upkeep, query};
 
-use super::commands::{configure, intent, key, name, patch, put, spec};
+use super::commands::{configure, having_seen, intent, key, name, patch, put, spec};
 use super::deferred_deletes::{
     THRESHOLD, check_replay, deferring, has_slices, narrow, observe, slots, write,
 };
@@ -135,6 +135,25 @@ fn an_index_that_is_built_during_the_slices_has_no_old_field() {
         observe(&regions.seats[0], "d", 1000)
     });
     assert_eq!(during, after);
+}
+
+#[test]
+fn a_late_count_keeps_the_history_that_tells_an_old_put_its_unchanged_fields() {
+    for threshold in [THRESHOLD, usize::MAX] {
+        let mut regions = deferring(2, UpdateDelete::UpdateWins, threshold);
+        regions.write(0, 1, &[change(put(&fields(200, 1)))]);
+        let old = regions.applied(0).clone();
+        regions.write(0, 2, &[change(patch(r#"{"f7":2}"#))]);
+        regions.write(0, 3, &[change(Action::Delete)]);
+        stabilize(&mut regions);
+        regions.upkeep(0, &Upkeep::ContinueDeletes);
+        regions.write(0, 4, &[having_seen(old, change(put(&fields(200, 1))))]);
+        let Answer::One(value) = read(&regions.seats[0]).0 else {
+            panic!("the update has not won");
+        };
+        let document = String::from_utf8_lossy(&value.data);
+        assert!(document.contains(r#""f7":2,"#), "{threshold}");
+    }
 }
 
 /// Two regions with the stable Document `k`.
