@@ -107,7 +107,7 @@ impl Work<'_> {
         self.group.damaged.extend(damaged);
         // Its effects can fill apply's pool, and the proposal copies its entries.
         drop(draft);
-        // The draft has finished these keys in its own copy. Otherwise each later draft would do so again.
+        // A draft finishes such keys only in its own copy, which each later draft would repeat.
         for (collection, key) in requests[..written.len()].iter().flat_map(Request::keys) {
             self.tx.finish_drops(collection, key)?;
         }

@@ -380,6 +380,43 @@ mod tests {
         pairs
     }
 
+    /// Has no memory for an ordinary scan.
+    struct OnlyUncached;
+
+    impl Read for OnlyUncached {
+        fn get(&self, _: Family, _: &[u8]) -> Result<Option<Bytes>, EngineError> {
+            Ok(None)
+        }
+
+        fn scan(
+            &self,
+            _: Family,
+            _: Bound<&[u8]>,
+            _: Bound<&[u8]>,
+            _: Direction,
+            _: &mut Visit<'_>,
+        ) -> Result<(), EngineError> {
+            Err(EngineError::OverBudget)
+        }
+
+        fn scan_uncached(
+            &self,
+            _: Family,
+            _: Bound<&[u8]>,
+            _: Bound<&[u8]>,
+            _: &mut Visit<'_>,
+        ) -> Result<(), EngineError> {
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn an_uncached_scan_of_a_reader_is_not_charged_as_an_ordinary_one() {
+        let (overlay, all) = (Overlay::new(&OnlyUncached), Bound::Unbounded);
+        let result = overlay.scan_uncached(Family::Meta, all, all, &mut |_, _| flow(true));
+        assert!(result.is_ok(), "{result:?}");
+    }
+
     #[test]
     fn repeated_scans_follow_writes_and_rollbacks() {
         for seed in 0..40 {

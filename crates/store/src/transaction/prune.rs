@@ -93,8 +93,8 @@ impl Transaction<'_> {
         if !slots::has_remains(slot) {
             return Ok(());
         }
-        // A PUT with an old context compares a Document's field with the version that its only sibling has replaced. That sibling can
-        // be stable here only if a slice has stored it, or a delete was counted in it.
+        // A PUT with an old context compares a Document's field with the version that its only sibling has replaced. A late slice
+        // writes the slot when that sibling is already stable.
         let keeps_history: bool = self.inline_history_max > 0
             && matches!(&slot.siblings[..], [only] if only.provenance.lineage.is_some() && stable.covers(only.dot));
         let mut pruned = Pruned::default();
