@@ -621,7 +621,7 @@ fn two_writes_that_remove_each_others_renewed_items_get_a_row_each() {
     pair.0.settle();
     let [first, second] = [0, 1].map(|place| shown(&**pair.0.seats[place].engine()).ledger);
     assert_eq!(first, second);
-    let dots = Vec::from_iter(first.iter().map(|(_, row)| (row.first.dot, row.second.dot)));
+    let dots = Vec::from_iter(first.values().map(|row| (row.first.dot, row.second.dot)));
     assert!(dots.iter().any(|&(a, b)| dots.contains(&(b, a))));
 }
 
