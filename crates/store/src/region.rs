@@ -470,7 +470,7 @@ impl<'a> Work<'a> {
         if work.catalog.level >= Level::SEVENTH {
             work.tx.add_checksums();
         }
-        work.tx.moves_discounts = work.catalog.level >= Level::RETRIES;
+        work.tx.level = work.catalog.level;
         if work.catalog.level >= Level::INLINE_HISTORY {
             work.tx.inline_history_max = region.inline_history_max;
         }

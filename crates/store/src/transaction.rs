@@ -111,8 +111,8 @@ pub(crate) struct Transaction<'a> {
     pub(crate) most_siblings: usize,
     /// The bytes of history that a slot may hold. 0 before level 10.
     pub(crate) inline_history_max: usize,
-    /// Whether long lists of discounts move into separate records. From level 10.
-    pub(crate) moves_discounts: bool,
+    /// The region's feature level. Only apply sets it.
+    pub(crate) level: Level,
     /// The work of the current command. A rollback does not undo it.
     pub(crate) spent: Cell<usize>,
     /// Set once the entry at hand has spilled.
@@ -177,7 +177,7 @@ impl<'a> Transaction<'a> {
             single_slice_bytes: 0,
             most_siblings: 0,
             inline_history_max: 0,
-            moves_discounts: false,
+            level: Level::FIRST,
             spent: Cell::new(0),
             before_entry: None,
             now_ms,
@@ -697,7 +697,7 @@ impl WriteState for Transaction<'_> {
     fn put_counter(&mut self, at: &SlotName, mut slot: Slot) -> Result<(), StoreError> {
         // Corrupt floors must not remove any record.
         if slot.is_damaged {
-            if self.moves_discounts {
+            if self.moves_discounts() {
                 // The repair supplies the discounts, so the slot need not grow.
                 slot.counter.discounts = self.slot(at)?.counter.discounts;
             }

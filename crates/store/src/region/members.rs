@@ -165,7 +165,7 @@ impl Work<'_> {
             if entry.level >= Level::SEVENTH {
                 self.tx.add_checksums();
             }
-            self.tx.moves_discounts = entry.level >= Level::RETRIES;
+            self.tx.level = entry.level;
             if entry.level >= Level::INLINE_HISTORY {
                 self.tx.inline_history_max = self.region.inline_history_max;
             }

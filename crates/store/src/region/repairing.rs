@@ -66,7 +66,7 @@ impl Work<'_> {
                 continue;
             };
             let mut stored: Slot = self.tx.slot(&at)?;
-            if stored.is_damaged && self.tx.moves_discounts {
+            if stored.is_damaged && self.tx.moves_discounts() {
                 // Those that the right copy may lack are staged.
                 stored.counter.discounts.clear();
             }

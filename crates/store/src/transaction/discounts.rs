@@ -26,6 +26,11 @@ enum Step {
 }
 
 impl Transaction<'_> {
+    /// Whether long lists of discounts move into separate records.
+    pub(crate) fn moves_discounts(&self) -> bool {
+        self.level >= atoll_core::Level::RETRIES
+    }
+
     /// Applies the new floors and discounts of a counter, which is about to be stored, to its records and totals.
     /// Returns `false` if a corrupt record has made the counter inexact.
     pub(super) fn update_discounts(
@@ -121,7 +126,7 @@ impl Transaction<'_> {
 
     /// 256 outside tests. Stored bytes depend on this number.
     pub(crate) fn inline_discounts_max(&self) -> usize {
-        if self.moves_discounts {
+        if self.moves_discounts() {
             self.bulk_deletes_min / 4
         } else {
             usize::MAX

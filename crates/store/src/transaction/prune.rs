@@ -16,7 +16,7 @@ use atoll_core::entry::{IndexedEntry, Scope};
 use atoll_core::retries::TwinState as _;
 use atoll_core::slot::{HistoryEnd, Superseded};
 use atoll_core::state::{ReadState, SlotName};
-use atoll_core::{Dot, Slot, Timestamp, VersionVector};
+use atoll_core::{Dot, Level, Slot, Timestamp, VersionVector};
 
 use super::Transaction;
 use super::slots::{self, Overwritten, UNPRUNED};
@@ -95,7 +95,7 @@ impl Transaction<'_> {
         }
         // A PUT with an old context compares a Document's field with the version that its only sibling has replaced. A late slice
         // writes the slot when that sibling is already stable.
-        let keeps_history: bool = self.inline_history_max > 0
+        let keeps_history: bool = self.level >= Level::BULK_DELETES
             && matches!(&slot.siblings[..], [only] if only.provenance.lineage.is_some() && stable.covers(only.dot));
         let mut pruned = Pruned::default();
         if !stable.is_empty() && !keeps_history {
