@@ -108,7 +108,7 @@ impl Transaction<'_> {
                 return Ok(Look::Interrupted);
             }
             match self
-                .prune_slot(at, &key, VERSIONS_A_SCAN, horizon.gone)?
+                .prune_slot(at, &key, VERSIONS_A_SCAN, horizon.gone, &[])?
                 .versions
             {
                 0 => break,

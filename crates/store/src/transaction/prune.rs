@@ -14,7 +14,7 @@ use atoll_core::conflict::conflict_id;
 use atoll_core::content::Class;
 use atoll_core::entry::{IndexedEntry, Scope};
 use atoll_core::retries::TwinState as _;
-use atoll_core::slot::{HistoryEnd, Superseded};
+use atoll_core::slot::{HistoryEnd, Superseded, Version};
 use atoll_core::state::{ReadState, SlotName};
 use atoll_core::{Dot, Level, Slot, Timestamp, VersionVector};
 
@@ -93,13 +93,15 @@ impl Transaction<'_> {
         if !slots::has_remains(slot) {
             return Ok(());
         }
-        // A PUT with an old context compares a Document's field with the version that its only sibling has replaced. A late slice
-        // writes the slot when that sibling is already stable.
-        let keeps_history: bool = self.level >= Level::BULK_DELETES
-            && matches!(&slot.siblings[..], [only] if only.provenance.lineage.is_some() && stable.covers(only.dot));
+        // A PUT with an old context compares a Document's field with the version that a sibling has replaced. A late slice writes the
+        // slot when its siblings are already stable.
+        let may_defer: bool = self.level >= Level::BULK_DELETES;
+        let keeps_replaced =
+            |v: &&Version| may_defer && v.provenance.lineage.is_some() && stable.covers(v.dot);
+        let keepers = Vec::from_iter(slot.siblings.iter().filter(keeps_replaced).map(|v| v.dot));
         let mut pruned = Pruned::default();
-        if !stable.is_empty() && !keeps_history {
-            pruned = self.prune_slot(&at, key, LOOK_AT * times, stable)?;
+        if !stable.is_empty() {
+            pruned = self.prune_slot(&at, key, LOOK_AT * times, stable, &keepers)?;
         }
         if let Some(arrival) = due_at {
             self.note_remains(&at, key, pruned.oldest_left, arrival)?;
@@ -130,12 +132,14 @@ impl Transaction<'_> {
         Ok(())
     }
 
+    /// Keeps the versions that one of `keepers` has replaced.
     pub(super) fn prune_slot(
         &mut self,
         at: &SlotName,
         key: &[u8],
         look_at: usize,
         stable: &VersionVector,
+        keepers: &[Dot],
     ) -> Result<Pruned, StoreError> {
         let mut pruned = Pruned::default();
         let slot = self.slots.get_mut().get(&self.base, at)?;
@@ -147,7 +151,9 @@ impl Transaction<'_> {
         {
             return Ok(pruned);
         }
-        let is_stable = |v: &Superseded| stable.covers(v.dot) && stable.covers(v.by);
+        let is_unneeded = |v: &Superseded| {
+            stable.covers(v.dot) && stable.covers(v.by) && !keepers.contains(&v.by)
+        };
         let mut oldest: Vec<VecDeque<Superseded>> = Vec::with_capacity(ends.len());
         for end in &ends {
             let mut list = VecDeque::new();
@@ -160,13 +166,13 @@ impl Transaction<'_> {
                     end.class,
                     Dot::new(end.last.replica, end.first),
                 ))?
-                && !is_stable(&first)
+                && !is_unneeded(&first)
             {
                 oldest.push([first].into());
                 continue;
             }
             self.history_of(key, &inline, *end, all, false, &mut |v| {
-                let may_go = is_stable(&v);
+                let may_go = is_unneeded(&v);
                 list.push_back(v);
                 may_go && list.len() < look_at
             })?;
@@ -184,7 +190,7 @@ impl Transaction<'_> {
             let Some(version) = list.pop_front() else {
                 break;
             };
-            if !is_stable(&version) || !self.note_resolution(at, &version, stable)? {
+            if !is_unneeded(&version) || !self.note_resolution(at, &version, stable)? {
                 pruned.oldest_left = Some(version.dot);
                 break;
             }

@@ -156,6 +156,30 @@ fn a_late_count_keeps_the_history_that_tells_an_old_put_its_unchanged_fields() {
     }
 }
 
+#[test]
+fn a_late_count_keeps_the_version_that_concurrent_writes_have_replaced() {
+    let [late, immediate] = [THRESHOLD, usize::MAX].map(|threshold| {
+        let mut regions = deferring(2, UpdateDelete::UpdateWins, threshold);
+        regions.write(0, 1, &[change(put(&fields(200, 1)))]);
+        regions.settle();
+        regions.write(0, 2, &[change(patch(r#"{"f7":2}"#))]);
+        regions.write(1, 3, &[change(patch(r#"{"f7":3}"#))]);
+        regions.settle();
+        let old = regions.applied(0).clone();
+        regions.write(0, 4, &[change(Action::Delete)]);
+        assert_eq!(has_slices(&regions.seats[0]), threshold == THRESHOLD);
+        stabilize(&mut regions);
+        regions.upkeep(0, &Upkeep::ContinueDeletes);
+        regions.write(0, 5, &[having_seen(old, change(patch(r#"{"f8":2}"#)))]);
+        let slots = query::slots(&**regions.seats[0].engine(), &name("d"), &key("k")).unwrap();
+        let field = Path::from_pointer("/f7").unwrap();
+        let (_, slot) = slots.into_iter().find(|(path, _)| *path == field).unwrap();
+        (slot.siblings.len(), slot.history)
+    });
+    assert_eq!((immediate.0, immediate.1.len()), (2, 1));
+    assert_eq!(late, immediate);
+}
+
 /// Two regions with the stable Document `k`.
 fn with_document(json: &str, expires: bool) -> Regions {
     let mut regions = deferring(2, UpdateDelete::UpdateWins, THRESHOLD);
