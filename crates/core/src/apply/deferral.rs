@@ -61,7 +61,7 @@ impl EntryWrite<'_> {
             write: *self,
             written: BTreeSet::new(),
             subtrees: BTreeSet::new(),
-            drops_left: removals_min.div_ceil(DROPS_DIVISOR),
+            drops_left: threshold.div_ceil(DROPS_DIVISOR),
             survivors: Survivors::new(!operation.is_partial_expiry()),
             immediate: Vec::new(),
             slices: Vec::new(),

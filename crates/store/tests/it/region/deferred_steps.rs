@@ -60,7 +60,10 @@ fn a_batch_that_writes_the_key_again() {
 
 #[test]
 fn a_write_to_an_expired_key_that_another_region_may_have_renewed() {
-    for (collection, create) in large_keys() {
+    let counters = object("1", FIELDS);
+    let with_set = format!(r#"{{"increment":{counters},"add":{{"s":[1,2,3]}}}}"#);
+    let with_set = ("m", on("m", ops(&with_set)));
+    for (collection, create) in large_keys().into_iter().chain([with_set]) {
         check(collection, &expiring(create), |_| {
             vec![small_write(collection)]
         });
