@@ -14,6 +14,7 @@ use atoll_core::VersionVector;
 use atoll_node_host::memory::{MemoryError, Plan, Pool, ReadTurn, Reservation};
 use atoll_store::engine::{Direction, EngineError, Family, Read, Visit};
 use atoll_store::query::{self, Slots};
+use atoll_store::records::deferred;
 use atoll_store::{StoreError, footprint};
 
 use super::allowance::with_sufficient_limit;
@@ -434,6 +435,9 @@ impl Read for Metered<'_> {
     ) -> Result<(), EngineError> {
         let mut current_bytes = 0;
         let charge = |key: &[u8], value: &[u8]| {
+            if deferred::is_range(family, key) {
+                return self.1.charge(0, cost(key, value));
+            }
             let bytes = self.1.scan_cost(key, value);
             current_bytes += bytes;
             self.1.charge(bytes, current_bytes)
@@ -460,7 +464,7 @@ impl Read for Metered<'_> {
 mod tests {
     use atoll_core::{CollectionName, Key};
     use atoll_node_host::memory::MemoryBudget;
-    use atoll_store::engine::MemoryEngine;
+    use atoll_store::engine::{Batch, Engine as _, MemoryEngine};
     use atoll_store::texts::Reader;
 
     use super::*;
@@ -514,6 +518,28 @@ mod tests {
         };
         let (first, second) = (meter(), meter());
         assert!(reads_all(&first) && !reads_all(&second));
+    }
+
+    #[test]
+    fn the_ranges_of_a_deferred_delete_count_one_at_a_time() {
+        let (engine, mut batch) = (MemoryEngine::default(), Batch::new());
+        for key in ["deferred/slice/r", "other"] {
+            batch.put(Family::Meta, key.as_bytes(), &vec![0; STEP_BYTES]);
+        }
+        engine.commit(&batch).unwrap();
+        for direction in [Direction::Forward, Direction::Backward] {
+            for (prefix, mib) in [("deferred/", 1_usize), ("other", 10)] {
+                let budget = limited(512);
+                let meter = meter_of(&budget, Retains::Response, false);
+                let mut visit = |_: &[u8], _: &[u8]| ControlFlow::Break(());
+                for _ in 0..10 {
+                    Metered(&engine, &meter)
+                        .scan_prefix(Family::Meta, prefix.as_bytes(), direction, &mut visit)
+                        .unwrap();
+                }
+                assert_eq!(budget.reserved_bytes(Pool::Reads), mib * MIB);
+            }
+        }
     }
 
     #[test]

@@ -134,9 +134,10 @@ impl From<WriteError> for Refused {
                  retry with the same Idempotency-Key",
             ),
             WriteError::Undecided => Refused::new(reason, WriteError::Undecided.to_string()),
-            WriteError::Overloaded => {
-                Refused::new(reason, "the node's write queue is full; try again later")
-            }
+            WriteError::Overloaded => Refused::new(
+                reason,
+                "the node's write queue is full, or an earlier operation such as a large delete is still running; try again later",
+            ),
             WriteError::Stopped => Refused::new(
                 reason,
                 "the node has stopped, so the outcome of the write is unknown; read the key to check, or retry with the \

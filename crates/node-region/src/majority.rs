@@ -13,6 +13,7 @@ use atoll_core::agreement::{Failover, Situation, Step};
 use atoll_core::intent::{Refusal, Rejection};
 use atoll_core::{Dot, ReplicaId};
 use atoll_replication::election::{Action, Detector, Health, Observation};
+use atoll_store::records::deferred;
 use atoll_store::region::{Fate, Proposed};
 use atoll_store::{Catalog, Command, Outcome, Request, Upkeep, Written};
 
@@ -200,7 +201,10 @@ impl Driver {
         let (mut requests, mut answers) = (Vec::new(), Vec::new());
         // Held until the proposal is applied, even if its clients time out.
         let mut reservations: Vec<Arc<Reservation>> = Vec::new();
-        let queued: Vec<_> = inner.queue.take().collect();
+        // A draft would apply all slices of such a key in one command, and then discard that work.
+        let must_wait = deferred::with_drops(&*inner.raft.engine)
+            .map_err(|error| WriteError::Failed(error.to_string()))?;
+        let queued: Vec<_> = inner.queue.take(&must_wait);
         // Only now is the state known that the round will be drafted on.
         for (request, answer, memory) in queued {
             if let Err(error) = inner.clock_guard.check(&request).await {
@@ -317,7 +321,12 @@ impl Consensus {
         }
         let most = self.host.config.limits.pending_writes;
         let _awaiting = memory.is_some().then(|| self.host.memory.awaiting_votes());
-        self.queue.write(request, memory, most, within).await
+        let must_wait = |request: &Request| {
+            deferred::with_drops(&*self.raft.engine).is_ok_and(|names_key| names_key(request))
+        };
+        self.queue
+            .write(request, memory, most, within, must_wait)
+            .await
     }
 
     /// Refuses while this region hears too few others.
@@ -390,6 +399,7 @@ pub fn timed_out() -> Rejection {
 #[cfg(test)]
 mod tests {
     use atoll_core::collection::Rules;
+    use atoll_core::intent::{Action, Intent};
     use atoll_core::{CollectionSpec, DataType, Policy, UpdateDelete};
 
     use super::*;
@@ -398,9 +408,71 @@ mod tests {
     #[tokio::test]
     async fn a_single_region_elects_itself_once_a_collection_needs_consensus() {
         let eu = Fixture::new().await;
-        let peers = &eu.peers;
-        let guard = ClockGuard::new(&eu.host, &eu.raft, peers, &eu.time, &eu.admission);
-        let consensus = Consensus::new(
+        let consensus = consensus_of(&eu);
+        assert!(consensus.majority_status().is_none());
+
+        declare_orders(&eu).await;
+        assert_eq!(consensus.majority_status().unwrap().leader, None);
+
+        let mut driver = Driver::default();
+        Box::pin(driver.advance(&consensus)).await.unwrap();
+        let status = consensus.majority_status().unwrap();
+        assert_eq!((status.leader.as_deref(), status.term), (Some("eu"), 1));
+    }
+
+    #[tokio::test]
+    async fn only_the_writes_to_a_key_with_deferred_drops_wait_for_its_steps() {
+        let eu = Fixture::new().await;
+        let (consensus, mut driver) = (consensus_of(&eu), Driver::default());
+        declare_orders(&eu).await;
+        let request = |key: &str, action: Action| {
+            let intent = Intent::new("orders".parse().unwrap(), key.parse().unwrap(), action);
+            Request::new(vec![intent])
+        };
+        let queue = |key: &str, action: Action| {
+            let (consensus, request) = (Arc::clone(&consensus), request(key, action));
+            tokio::spawn(async move {
+                let within = Duration::from_secs(600);
+                consensus
+                    .queue
+                    .write(request, None, 10, within, |_| false)
+                    .await
+            })
+        };
+        let add = |fields: usize| {
+            let sets = Vec::from_iter((0..fields).map(|n| format!(r#""f{n}":[1]"#)));
+            Action::Ops(format!(r#"{{"add":{{{}}}}}"#, sets.join(",")).into())
+        };
+        let mut run_rounds = async || {
+            for _ in 0..10 {
+                tokio::task::yield_now().await;
+                Box::pin(driver.advance(&consensus)).await.unwrap();
+            }
+        };
+        for action in [add(10_000), Action::Delete] {
+            let write = queue("large", action);
+            run_rounds().await;
+            write.await.unwrap().unwrap();
+        }
+
+        let [same_key, other_key] = ["large", "other"].map(|key| queue(key, add(1)));
+        run_rounds().await;
+        other_key.await.unwrap().unwrap();
+        assert!(!same_key.is_finished());
+        let impatient =
+            consensus.write_by_majority(request("large", add(1)), None, Duration::from_millis(40));
+        assert_eq!(Box::pin(impatient).await, Err(WriteError::Overloaded));
+        for _ in 0..20 {
+            eu.commit(Command::Upkeep(Upkeep::ContinueDeletes)).await;
+        }
+        run_rounds().await;
+        assert!(same_key.is_finished());
+        same_key.await.unwrap().unwrap();
+    }
+
+    fn consensus_of(eu: &Fixture) -> Arc<Consensus> {
+        let guard = ClockGuard::new(&eu.host, &eu.raft, &eu.peers, &eu.time, &eu.admission);
+        Consensus::new(
             &eu.host,
             &eu.raft,
             &eu.peers,
@@ -409,12 +481,13 @@ mod tests {
             &eu.time,
             &eu.admission,
             &guard,
-        );
-        assert!(consensus.majority_status().is_none());
+        )
+    }
 
+    async fn declare_orders(eu: &Fixture) {
         let mut orders = CollectionSpec {
             name: "orders".parse().unwrap(),
-            data_type: DataType::Document,
+            data_type: DataType::Map,
             policy: Policy::LastWriterWins,
             update_delete: UpdateDelete::UpdateWins,
             rules: Rules::default(),
@@ -425,11 +498,5 @@ mod tests {
         let (now, is_read_only) = (eu.host.clock.timestamp(), false);
         eu.commit(Command::Upkeep(Upkeep::Declare { now, is_read_only }))
             .await;
-        assert_eq!(consensus.majority_status().unwrap().leader, None);
-
-        let mut driver = Driver::default();
-        Box::pin(driver.advance(&consensus)).await.unwrap();
-        let status = consensus.majority_status().unwrap();
-        assert_eq!((status.leader.as_deref(), status.term), (Some("eu"), 1));
     }
 }

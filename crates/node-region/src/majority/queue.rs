@@ -34,15 +34,17 @@ struct Waiting {
 }
 
 impl Queue {
-    /// Waits for the answer, with at most `most` others.
+    /// Waits for the answer, with at most `most` others. A write that still `must_wait` is rejected shortly before its timeout, so
+    /// that no region counts the timeout against consensus.
     pub(super) async fn write(
         &self,
         request: Request,
         memory: Option<Arc<Reservation>>,
         most: usize,
         within: Duration,
+        must_wait: impl FnOnce(&Request) -> bool,
     ) -> Result<Written, WriteError> {
-        let (answer, answered) = oneshot::channel();
+        let (answer, mut answered) = oneshot::channel();
         let number = {
             let mut waiting = self.waiting();
             if waiting.writes.len() >= most {
@@ -57,7 +59,15 @@ impl Queue {
             number
         };
         self.added.notify_one();
-        match tokio::time::timeout(within, answered).await {
+        let margin: Duration = within / 4;
+        let mut outcome = tokio::time::timeout(within.saturating_sub(margin), &mut answered).await;
+        if outcome.is_err() {
+            if self.remove_if(number, must_wait) {
+                return Err(WriteError::Overloaded);
+            }
+            outcome = tokio::time::timeout(margin, answered).await;
+        }
+        match outcome {
             Ok(answer) => answer.unwrap_or(Err(WriteError::Stopped)),
             Err(_) if self.waiting().writes.remove(&number).is_some() => {
                 Err(super::timed_out().into())
@@ -70,25 +80,36 @@ impl Queue {
         self.added.notified().await;
     }
 
-    /// Those of one round, but for those that nobody waits for any more.
-    pub(super) fn take(&self) -> impl Iterator<Item = Queued> + use<> {
+    /// The writes of one round. Discards those whose clients have left, and leaves those that `must_wait` in the queue.
+    pub(super) fn take(&self, must_wait: &dyn Fn(&Request) -> bool) -> Vec<Queued> {
         let (mut waiting, mut taken, mut bytes) = (self.waiting(), Vec::new(), 0);
+        let mut ready = waiting.writes.extract_if(.., |_, (request, answer, _)| {
+            answer.is_closed() || !must_wait(request)
+        });
         while taken.len() < REQUESTS_MAX
             && bytes < BYTES_MAX
-            && let Some((_, (request, answer, memory))) = waiting.writes.pop_first()
+            && let Some((_, (request, answer, memory))) = ready.next()
         {
             if !answer.is_closed() {
                 bytes += request.intents.iter().map(Intent::size).sum::<usize>();
                 taken.push((request, answer, memory));
             }
         }
-        taken.into_iter()
+        taken
     }
 
     pub(super) fn refuse_all(&self, error: &WriteError) {
         for (_, answer, _) in std::mem::take(&mut self.waiting().writes).into_values() {
             let _ = answer.send(Err(error.clone()));
         }
+    }
+
+    fn remove_if(&self, number: u64, test: impl FnOnce(&Request) -> bool) -> bool {
+        let writes = &mut self.waiting().writes;
+        let is_chosen: bool = writes
+            .get(&number)
+            .is_some_and(|(request, ..)| test(request));
+        is_chosen && writes.remove(&number).is_some()
     }
 
     fn waiting(&self) -> MutexGuard<'_, Waiting> {
@@ -107,16 +128,36 @@ mod tests {
         let (budget, queue) = (MemoryBudget::default(), Queue::default());
         let write = || {
             let memory = Some(Arc::new(budget.charge(Pool::Apply, 100)));
-            queue.write(Request::new(Vec::new()), memory, 1, Duration::from_secs(1))
+            queue.write(
+                Request::new(Vec::new()),
+                memory,
+                1,
+                Duration::from_secs(1),
+                |_| false,
+            )
         };
         let (result, round) = tokio::join!(write(), async {
             queue.added().await;
-            queue.take().collect::<Vec<Queued>>()
+            queue.take(&|_: &Request| false)
         });
         assert!(matches!(result, Err(WriteError::Undecided)));
         assert_eq!(budget.reserved_bytes(Pool::Apply), 100);
         drop(round);
         assert!(write().await.is_err());
         assert_eq!(budget.reserved_bytes(Pool::Apply), 0);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_write_that_must_wait_is_rejected_before_its_timeout() {
+        for (must_wait, seconds, error) in [
+            (true, 3, WriteError::Overloaded),
+            (false, 4, super::super::timed_out().into()),
+        ] {
+            let (queue, began) = (Queue::default(), tokio::time::Instant::now());
+            let (request, within) = (Request::new(Vec::new()), Duration::from_secs(4));
+            let result = queue.write(request, None, 1, within, |_| must_wait).await;
+            assert_eq!((result, began.elapsed().as_secs()), (Err(error), seconds));
+            assert!(queue.waiting().writes.is_empty());
+        }
     }
 }

@@ -17,6 +17,7 @@ use atoll_core::{DataType, wire};
 
 use super::index::end_of;
 use super::{damaged, slot_key};
+use crate::command::Request;
 use crate::engine::{Batch, Direction, Family, Read};
 use crate::error::StoreError;
 
@@ -124,18 +125,17 @@ impl Range {
         direction: Direction,
     ) -> Result<Option<Range>, StoreError> {
         let mut found = None::<(Bytes, Bytes)>;
-        let mut visit = |key: &[u8], record: &[u8]| {
-            let to = Bytes::copy_from_slice(&key[SLICES.len()..]);
-            found = Some((to, Bytes::copy_from_slice(record)));
-            ControlFlow::Break(())
-        };
-        let (after, last) = (slice_key(after), slice_key(last));
-        let (from, to) = (Bound::Excluded(&after[..]), Bound::Included(&last[..]));
-        match direction {
-            // A reader keeps one range at a time, and a metered scan would add them all up.
-            Direction::Forward => read.scan_uncached(Family::Meta, from, to, &mut visit)?,
-            Direction::Backward => read.scan(Family::Meta, from, to, direction, &mut visit)?,
-        }
+        read.scan(
+            Family::Meta,
+            Bound::Excluded(&slice_key(after)),
+            Bound::Included(&slice_key(last)),
+            direction,
+            &mut |key, record| {
+                let to = Bytes::copy_from_slice(&key[SLICES.len()..]);
+                found = Some((to, Bytes::copy_from_slice(record)));
+                ControlFlow::Break(())
+            },
+        )?;
         let Some((to, record)) = found else {
             return Ok(None);
         };
@@ -194,6 +194,28 @@ pub fn exist_in(read: &dyn Read, collection: &CollectionName) -> Result<bool, St
     Ok(deletes
         .iter()
         .any(|delete| delete.root.starts_with(&prefix)))
+}
+
+/// Returns a test for whether a request names a key whose slices drop elements. Such a request would first apply all of those slices.
+///
+/// # Errors
+/// When the state cannot be read.
+pub fn with_drops(read: &dyn Read) -> Result<impl Fn(&Request) -> bool + use<>, StoreError> {
+    let mut list: Deferred = Deferred::read(read)?;
+    list.deletes.retain(|delete| delete.has_drops);
+    Ok(move |request: &Request| {
+        !list.deletes.is_empty()
+            && !request.is_drop()
+            && request
+                .keys()
+                .any(|(collection, key)| list.of(&SlotName::root(collection, key)).is_some())
+    })
+}
+
+/// Whether a record holds the slices of a range. A reader keeps only one such record at a time.
+#[must_use]
+pub fn is_range(family: Family, key: &[u8]) -> bool {
+    family == Family::Meta && key.starts_with(SLICES)
 }
 
 /// Whether a type's deletes can be deferred. Readers of other types skip the lookup.

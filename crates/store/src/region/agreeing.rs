@@ -107,10 +107,6 @@ impl Work<'_> {
         self.group.damaged.extend(damaged);
         // Its effects can fill apply's pool, and the proposal copies its entries.
         drop(draft);
-        // A draft finishes such keys only in its own copy, which each later draft would repeat.
-        for (collection, key) in requests[..written.len()].iter().flat_map(Request::keys) {
-            self.tx.finish_drops(collection, key)?;
-        }
         round.last += frames.len() as u64;
         let first = frames.first().cloned();
         Ok(Outcome::Proposed(Box::new(Proposed {

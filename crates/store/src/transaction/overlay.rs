@@ -324,20 +324,6 @@ impl Read for Overlay<'_> {
         )
         .map(drop)
     }
-
-    fn scan_uncached(
-        &self,
-        family: Family,
-        from: Bound<&[u8]>,
-        to: Bound<&[u8]>,
-        visit: &mut Visit<'_>,
-    ) -> Result<(), EngineError> {
-        // A metered reader charges an ordinary scan for every record.
-        if self.layers.is_empty() && self.engine.is_none() {
-            return self.stored.scan_uncached(family, from, to, visit);
-        }
-        self.scan(family, from, to, Direction::Forward, visit)
-    }
 }
 
 #[cfg(test)]
@@ -378,43 +364,6 @@ mod tests {
         )
         .unwrap();
         pairs
-    }
-
-    /// Has no memory for an ordinary scan.
-    struct OnlyUncached;
-
-    impl Read for OnlyUncached {
-        fn get(&self, _: Family, _: &[u8]) -> Result<Option<Bytes>, EngineError> {
-            Ok(None)
-        }
-
-        fn scan(
-            &self,
-            _: Family,
-            _: Bound<&[u8]>,
-            _: Bound<&[u8]>,
-            _: Direction,
-            _: &mut Visit<'_>,
-        ) -> Result<(), EngineError> {
-            Err(EngineError::OverBudget)
-        }
-
-        fn scan_uncached(
-            &self,
-            _: Family,
-            _: Bound<&[u8]>,
-            _: Bound<&[u8]>,
-            _: &mut Visit<'_>,
-        ) -> Result<(), EngineError> {
-            Ok(())
-        }
-    }
-
-    #[test]
-    fn an_uncached_scan_of_a_reader_is_not_charged_as_an_ordinary_one() {
-        let (overlay, all) = (Overlay::new(&OnlyUncached), Bound::Unbounded);
-        let result = overlay.scan_uncached(Family::Meta, all, all, &mut |_, _| flow(true));
-        assert!(result.is_ok(), "{result:?}");
     }
 
     #[test]

@@ -282,18 +282,20 @@ fn a_majority_delete_and_the_next_write_change_few_slots_in_each_command() {
     }
 }
 
+/// The leader's node keeps such a write in its queue, unless the drops are deferred after that check.
 #[test]
-fn a_key_that_a_majority_draft_had_to_finish_stays_finished() {
-    let mut store = Store::deferring(THRESHOLD);
-    let sets = ops(&format!(r#"{{"add":{}}}"#, object("[1]", 600)));
-    let small = ops(r#"{"add":{"f7":[1]}}"#);
-    for (action, is_deferred) in [(sets, false), (Action::Delete, true), (small, false)] {
-        assert_eq!(store.send(request(&[intent("m", "k", action)])), None);
-        assert_eq!(has_slices(&store.regions.seats[0]), is_deferred);
-    }
-    let [leader, other] = [0, 1].map(|place| observe(&store.regions.seats[place], "m", 10));
-    assert_eq!(leader, other);
-    check_replay(&store.regions, THRESHOLD);
+fn a_majority_write_is_correct_on_a_key_with_deferred_drops() {
+    let [lazy, eager] = [THRESHOLD, usize::MAX].map(|threshold| {
+        let mut store = Store::deferring(threshold);
+        let sets = ops(&format!(r#"{{"add":{}}}"#, object("[1]", 600)));
+        for action in [sets, Action::Delete, ops(r#"{"add":{"f7":[1]}}"#)] {
+            assert_eq!(store.send(request(&[intent("m", "k", action)])), None);
+        }
+        assert_eq!(has_slices(&store.regions.seats[0]), threshold == THRESHOLD);
+        check_replay(&store.regions, threshold);
+        [0, 1].map(|place| observe(&store.regions.seats[place], "m", 10))
+    });
+    assert_eq!(lazy, eager);
 }
 
 /// Three regions. The first connected one leads.

@@ -19,7 +19,7 @@ use atoll_store::records::deferred;
 use atoll_store::{Command, Outcome, Region, Upkeep, compare, kinds};
 
 use super::bulk_deletes::{change, transaction};
-use super::commands::{at, intent, key, name, provided, put, request};
+use super::commands::{at, intent, key, name, ops, provided, put, request};
 use super::counting::Counting;
 use super::engines::{Kind, Seat, identity};
 use super::large::{expire, map_fields, numbers, redis, regions_with, stabilize};
@@ -103,6 +103,23 @@ fn only_a_write_to_the_deleted_key_waits_for_its_slices() {
     for seat in &regions.seats {
         assert_eq!(read(seat, "hlen k;hget k 98", 4), [":1\r\n", "$1\r\nz\r\n"]);
     }
+}
+
+#[test]
+fn a_delete_that_drops_elements_overtakes_older_deletes() {
+    let mut regions = with_hash();
+    let sets = super::deferred_steps::object("[1]", 60);
+    let add = ops(&format!(r#"{{"add":{sets}}}"#));
+    regions.write(0, 2, &[intent("m", "k", add)]);
+    regions.write(0, 3, &redis("del k"));
+    regions.write(0, 4, &[intent("m", "k", Action::Delete)]);
+    let engine = regions.seats[0].engine().clone();
+    let unfinished = || ["cache", "m"].map(|it| deferred::exist_in(&*engine, &name(it)).unwrap());
+    assert_eq!(unfinished(), [true, true]);
+    for _ in 0..15 {
+        regions.apply(0, Command::Upkeep(Upkeep::ContinueDeletes));
+    }
+    assert_eq!(unfinished(), [true, false]);
 }
 
 #[test]
