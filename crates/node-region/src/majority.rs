@@ -449,6 +449,7 @@ mod tests {
                 Box::pin(driver.advance(&consensus)).await.unwrap();
             }
         };
+        run_rounds().await;
         for action in [add(10_000), Action::Delete] {
             let write = queue("large", action);
             run_rounds().await;
