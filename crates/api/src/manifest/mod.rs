@@ -9,6 +9,7 @@
 //! declarations (`regions`, `topology`, `collections`: what only makes sense together)
 
 mod access;
+mod archive_restore;
 mod archive_url;
 mod backup;
 mod byte_size;
@@ -66,6 +67,7 @@ pub use access::{
 };
 #[cfg(feature = "k8s")]
 pub use access::{StoreUser, StoreUserStatus};
+pub use archive_restore::ArchiveRestore;
 pub use archive_url::{ArchiveService, ArchiveUrl, InvalidArchiveUrl};
 pub use backup::{BackupPolicy, BackupSettings, BackupSpec, RestoreFromSpec, WhenEmpty};
 pub use byte_size::{ByteSize, InvalidByteSize};
@@ -113,8 +115,7 @@ pub use schedule::{InvalidSchedule, Schedule};
 pub use share::{InvalidShare, Share};
 #[cfg(feature = "k8s")]
 pub use status::{
-    ArchiveRestore, CollectionStatus, GeoStoreStatus, RegionState, RegionStatus,
-    ReplicationLinkStatus,
+    CollectionStatus, GeoStoreStatus, RegionState, RegionStatus, ReplicationLinkStatus,
 };
 pub use template::{
     LogFormat, LogTemplate, NodeTemplate, RocksdbTemplate, ServiceTemplate, ServiceType,
