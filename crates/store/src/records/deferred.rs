@@ -49,6 +49,9 @@ pub(crate) struct Delete {
     /// Whether one of its slices has [dropped elements](atoll_core::apply::NewSlice::has_drops).
     #[prost(bool, tag = "6")]
     pub(crate) has_drops: bool,
+    /// For the oldest delete, how many background steps in a row have gone to later ones.
+    #[prost(uint32, tag = "7")]
+    pub(crate) overtaken: u32,
 }
 
 /// The slots from `from` to before `to`, and the slices that they still lack.
@@ -251,10 +254,11 @@ mod tests {
             entry: Bytes::from_static(b"e"),
             depth: 2,
             has_drops: true,
+            overtaken: 3,
         }];
         assert_eq!(
             crate::records::encode(&Deferred { deletes }),
-            b"\x01\x0a\x0a\x0a\x01r\x1a\x01e\x28\x02\x30\x01"
+            b"\x01\x0a\x0c\x0a\x01r\x1a\x01e\x28\x02\x30\x01\x38\x03"
         );
         let (engine, mut batch) = (MemoryEngine::default(), Batch::new());
         range("ra", "rz").write(&mut batch);

@@ -12,17 +12,14 @@ use crate::records::log_index;
 const COMMAND_BYTES_PER_STEP: usize = 128 << 10;
 
 impl Work<'_> {
-    /// Takes one step of the oldest delete. Those that drop elements go first, because majority writes wait for them.
+    /// Takes one background step.
     pub(super) fn continue_deletes(&mut self) -> Result<Outcome, StoreError> {
-        let deletes = self.tx.deferred()?.deletes.clone();
-        let next = deletes.iter().min_by_key(|delete| !delete.has_drops);
-        let Some(next) = next.filter(|_| !self.is_copying()) else {
+        if self.tx.deferred()?.deletes.is_empty() || self.is_copying() {
             return Ok(Outcome::Done);
-        };
+        }
         // The tombstones become due with the last entry, since there may never be another.
         self.tx.first_arrival = Some(self.next.arrival);
-        let has_more = self.tx.continue_delete(&next.root)? || deletes.len() > 1;
-        Ok(if has_more {
+        Ok(if self.tx.continue_next_delete()? {
             Outcome::Unfinished
         } else {
             Outcome::Done

@@ -34,6 +34,8 @@ const STEPS_MIN: usize = 4;
 const DELETES_MAX: usize = 64;
 /// Of the slices for one slot, all of which a reader applies.
 const DEPTH_MAX: u32 = 8;
+/// The oldest delete holds back log truncation, so later ones get at most this many background steps in a row.
+const OVERTAKES_MAX: u32 = 3;
 /// What one entry may spend on applying the slices of single slots, each of which copies its frames. Beyond that, finishing the key
 /// costs less.
 const SINGLE_BYTES_MAX: usize = 8 << 20;
@@ -91,8 +93,25 @@ impl Transaction<'_> {
         Ok(true)
     }
 
+    /// One step of the oldest delete. One that drops elements may overtake it, because majority writes wait for those.
+    /// Returns whether any key has further slices.
+    pub(crate) fn continue_next_delete(&mut self) -> Result<bool, StoreError> {
+        let mut list: Deferred = self.deferred()?.clone();
+        let urgent: Option<usize> = list.deletes.iter().position(|delete| delete.has_drops);
+        let Some(oldest) = list.deletes.first_mut() else {
+            return Ok(false);
+        };
+        let next: usize = urgent
+            .filter(|_| oldest.overtaken < OVERTAKES_MAX)
+            .unwrap_or(0);
+        oldest.overtaken = if next == 0 { 0 } else { oldest.overtaken + 1 };
+        self.spill()?;
+        self.store_list(&list)?;
+        Ok(self.continue_delete(&list.deletes[next].root)? || list.deletes.len() > 1)
+    }
+
     /// One step: applies the slices of the key's first unfinished slots. Returns whether the key has further slices.
-    pub(crate) fn continue_delete(&mut self, root: &Bytes) -> Result<bool, StoreError> {
+    fn continue_delete(&mut self, root: &Bytes) -> Result<bool, StoreError> {
         self.apply_slices(root, root.clone(), &end_of(root).into())
     }
 
@@ -226,13 +245,21 @@ impl Transaction<'_> {
                 entry: Bytes::copy_from_slice(&log_index::key(write.entry.dot)),
                 depth,
                 has_drops,
+                overtaken: 0,
             }),
         }
+        self.store_list(&list)?;
+        self.may_have_deferred = true;
+        self.index_survivors(&at, survivors)
+    }
+
+    /// Must follow a spill.
+    fn store_list(&mut self, list: &Deferred) -> Result<(), StoreError> {
         let mut batch = Batch::new();
         list.write(&mut batch);
         self.base.write(batch)?;
-        (self.may_have_deferred, self.preview) = (true, Preview::default());
-        self.index_survivors(&at, survivors)
+        self.preview = Preview::default();
+        Ok(())
     }
 
     /// Discards the deletes of a collection, whose slots begin with `prefix`. The caller writes `batch` next.
@@ -348,10 +375,8 @@ impl Transaction<'_> {
         self.preview = Preview::default();
         let has_more: bool = Range::next(&self.base, root, root)?.is_some();
         if !has_more {
-            let mut batch = Batch::new();
             list.deletes.retain(|delete| delete.root != root);
-            list.write(&mut batch);
-            self.base.write(batch)?;
+            self.store_list(&list)?;
         }
         Ok(has_more)
     }

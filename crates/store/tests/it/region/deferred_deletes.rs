@@ -106,20 +106,24 @@ fn only_a_write_to_the_deleted_key_waits_for_its_slices() {
 }
 
 #[test]
-fn a_delete_that_drops_elements_overtakes_older_deletes() {
-    let mut regions = with_hash();
-    let sets = super::deferred_steps::object("[1]", 60);
-    let add = ops(&format!(r#"{{"add":{sets}}}"#));
-    regions.write(0, 2, &[intent("m", "k", add)]);
-    regions.write(0, 3, &redis("del k"));
-    regions.write(0, 4, &[intent("m", "k", Action::Delete)]);
-    let engine = regions.seats[0].engine().clone();
-    let unfinished = || ["cache", "m"].map(|it| deferred::exist_in(&*engine, &name(it)).unwrap());
-    assert_eq!(unfinished(), [true, true]);
-    for _ in 0..15 {
-        regions.apply(0, Command::Upkeep(Upkeep::ContinueDeletes));
+fn a_delete_that_drops_elements_overtakes_an_older_delete_without_starving_it() {
+    // The older delete needs 20 steps.
+    for (fields, steps, expected) in [(60, 20, [true, false]), (2000, 80, [false, true])] {
+        let mut regions = with_hash();
+        let sets = super::deferred_steps::object("[1]", fields);
+        let add = ops(&format!(r#"{{"add":{sets}}}"#));
+        regions.write(0, 2, &[intent("m", "k", add)]);
+        regions.write(0, 3, &redis("del k"));
+        regions.write(0, 4, &[intent("m", "k", Action::Delete)]);
+        let engine = regions.seats[0].engine().clone();
+        let unfinished =
+            || ["cache", "m"].map(|it| deferred::exist_in(&*engine, &name(it)).unwrap());
+        assert_eq!(unfinished(), [true, true]);
+        for _ in 0..steps {
+            regions.apply(0, Command::Upkeep(Upkeep::ContinueDeletes));
+        }
+        assert_eq!(unfinished(), expected, "{fields} fields");
     }
-    assert_eq!(unfinished(), [true, false]);
 }
 
 #[test]
