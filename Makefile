@@ -198,7 +198,7 @@ crds: build ## write crds/, docs/manifest.md and docs/commands.md from the code
 
 # Alone it runs the suite that is part of `atoll`. PEERS, AGAINST or PART runs bench/, which compares by turns.
 WITH_PEERS := $(if $(filter-out 0 no,$(PEERS)),--peers)
-bench: binary ## make a release build and run the benchmarks; PEERS=1 AGAINST=program PART=writes|region|production|large|reads|growth|counts|recovery|rules|couch|views|copies|live|access|console|majority|sdk|redis|redis-commands|wan|sizing BENCH_ARGS="…"
+bench: binary ## make a release build and run the benchmarks; PEERS=1 AGAINST=program PART=writes|paired|region|production|large|reads|growth|counts|recovery|rules|couch|views|copies|live|access|console|majority|sdk|redis|redis-commands|wan|sizing BENCH_ARGS="…"
 ifeq ($(WITH_PEERS)$(AGAINST)$(PART),)
 	"$(BINARY)" bench --suite $(BENCH_ARGS)
 else ifneq ($(filter wan sizing,$(PART)),)

@@ -1,7 +1,7 @@
 //! Measures Atoll programs and other databases side by side.
 //!
 //! `parts` say what is measured, `systems` start servers and talk to them, `load` drives them, `report` prints.
-//! A system is started for its turn and killed after it, so it never disturbs another.
+//! Except in the `paired` part, a system is started for its turn and killed after it, so it never disturbs another.
 //! Processes and directories end when their owners are dropped, which a signal also brings about.
 
 #![allow(

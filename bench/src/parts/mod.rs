@@ -5,6 +5,7 @@ mod couch;
 mod counts;
 mod growth;
 mod large;
+mod paired;
 mod production;
 mod reads;
 mod recovery;
@@ -25,6 +26,8 @@ use crate::ycsb::WORKLOADS;
 pub(crate) enum Part {
     /// Throughput, latency and CPU of durable writes
     Writes,
+    /// Small writes on several builds in alternating bursts, for differences of a few percent
+    Paired,
     /// One region of three nodes: writes at the leader and through a follower, and failover
     Region,
     /// A node with many keys, and its replacement
@@ -57,7 +60,7 @@ impl Part {
             Self::Reads => reads::FIGURES.into(),
             Self::Growth => growth::CASES.map(|(name, ..)| name).into(),
             Self::Counts => counts::FIGURES.into(),
-            Self::Recovery => Vec::new(),
+            Self::Paired | Self::Recovery => Vec::new(),
             Self::Rules => rules::FIGURES.into(),
             Self::Couch => couch::FIGURES.into(),
             Self::Copies => copies::FIGURES.into(),
@@ -78,6 +81,15 @@ pub(crate) async fn measure(options: &Options, report: &mut Report) -> Result<()
         (options.runs, bound)
     };
     for run in 1..=runs {
+        if matches!(options.part, Part::Paired) {
+            within(
+                bound,
+                "the builds",
+                Box::pin(paired::run(run, options, report)),
+            )
+            .await?;
+            continue;
+        }
         for program in &options.programs {
             report.turn(run, &program.name);
             within(
@@ -109,6 +121,7 @@ pub(crate) fn compare(options: &Options, report: &mut Report) {
                 Part::Recovery => Some(Goal::AtLeast(0.2)),
                 Part::Region => region::goal(figure),
                 Part::Writes
+                | Part::Paired
                 | Part::Large
                 | Part::Reads
                 | Part::Growth
@@ -130,7 +143,7 @@ pub(crate) fn compare(options: &Options, report: &mut Report) {
             Part::Couch => couch::compare(name, report),
             Part::Copies => copies::compare(name, report),
             Part::Production => production::compare(name, report),
-            Part::Counts => {}
+            Part::Counts | Part::Paired => {}
         }
     }
     for other in options.programs.iter().skip(1) {
@@ -151,6 +164,7 @@ async fn atoll_turn(program: &Program, options: &Options, report: &mut Report) -
         Part::Copies => Box::pin(copies::atoll(program, options, report)).await,
         Part::Production => Box::pin(production::atoll(program, options, report)).await,
         Part::Counts => counts::atoll(program, options, report).await,
+        Part::Paired => Ok(()),
     }
 }
 
@@ -159,7 +173,8 @@ async fn peer_turn(peer: Peer, options: &Options, report: &mut Report) -> Result
         Part::Writes => writes::peer(peer, options, report).await,
         Part::Reads => reads::peer(peer, options, report).await,
         Part::Region => region::peer(peer, options, report).await,
-        Part::Large
+        Part::Paired
+        | Part::Large
         | Part::Growth
         | Part::Rules
         | Part::Couch

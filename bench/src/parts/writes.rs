@@ -32,6 +32,7 @@ pub(super) const FIGURES: [&str; 10] = [
     "delete",
 ];
 pub(super) const WRITES: &str = "writes a core-second, 32 connections";
+pub(super) const RATE: &str = "writes a second, 32 connections";
 pub(super) const GETS: &str = "GETs a core-second";
 pub(super) const NOTHING: &str = "empty requests a core-second";
 const DELETES_MAX: u64 = 20_000;
@@ -227,7 +228,7 @@ async fn puts(
             .puts(CONNECTIONS, Length::Time(options.seconds))
             .await?;
         report.add(WRITES, cost.per_core_second());
-        report.add("writes a second, 32 connections", cost.per_second());
+        report.add(RATE, cost.per_second());
     }
     if options.wants("long") {
         let servers = load.system.servers();
