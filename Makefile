@@ -174,6 +174,7 @@ verify: setup ## check formatting, lints, docs, dependencies, licences and gener
 	scripts/docs.sh "$(CARGO_TARGET_DIR)/site"
 	home=$$(PREBUILT=yes scripts/prebuilt.sh $(ACTIONLINT)); if [ -n "$$home" ]; then "$$home/bin/actionlint"; else scripts/skip.sh workflows "actionlint is missing: install micromamba (x86-64 Linux)"; fi
 	cargo clippy --locked --workspace --all-targets -- -D warnings
+	cargo check --locked --package atoll-api # without its k8s feature
 	$(PLAIN_CARGO) clippy $(IN_BENCH) --all-targets -- -D warnings
 	RUSTDOCFLAGS="-D warnings -A rustdoc::private_intra_doc_links" cargo doc --locked --workspace --no-deps --document-private-items
 	$(CARGO_BUILD) --bin atoll

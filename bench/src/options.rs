@@ -25,11 +25,13 @@ pub(crate) struct Options {
     /// Measure only these figures
     #[arg(long, value_name = "FIGURES", value_delimiter = ',')]
     only: Vec<String>,
-    /// Turns of each system
+    /// Turns of each system. paired: by default 20
     #[arg(long, default_value_t = 5, value_parser = value_parser!(u32).range(1..))]
+    #[arg(default_value_if("part", "paired", "20"))]
     pub(crate) runs: u32,
-    /// Length of a load; half of it for latencies and reads. copies: how long nodes are watched. production: by default 10
+    /// Length of a load; half of it for latencies and reads. copies: how long nodes are watched. production: by default 10. paired: rounded up to whole seconds, by default 4
     #[arg(long, default_value = "2", value_parser = seconds)]
+    #[arg(default_value_if("part", "paired", "4"))]
     #[arg(default_value_if("part", "production", "10"))]
     pub(crate) seconds: Duration,
     /// Nodes in each of Atoll's regions: 1 or 3
@@ -82,6 +84,10 @@ impl Options {
         ensure!(
             self.keys >= 10_000 || matches!(self.part, Part::Production),
             "--keys must be at least 10000 for this part"
+        );
+        ensure!(
+            self.peers.is_empty() || !matches!(self.part, Part::Paired),
+            "paired compares only builds of Atoll; remove --peers"
         );
         let known = self.part.figures();
         for figure in &self.only {

@@ -69,7 +69,7 @@ impl Part {
     }
 }
 
-/// In each run, every system has one turn.
+/// In each run, every system has one turn. [`Part::Paired`] interleaves the turns.
 pub(crate) async fn measure(options: &Options, report: &mut Report) -> Result<()> {
     // Only a server that hangs reaches it.
     let bound = Duration::from_secs(600 + options.keys / 5000 + 10 * u64::from(options.kills))

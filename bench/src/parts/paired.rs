@@ -3,87 +3,79 @@
 //! A shared machine changes its speed within seconds. So the stores of all builds run throughout a run, and the load
 //! alternates between them in short bursts.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
+use futures_util::future::join_all;
 
 use super::writes::{RATE, WRITES};
-use crate::load::{Length, Load, drive};
+use crate::load::{CONNECTIONS, Length, Load};
 use crate::options::{Options, Program};
 use crate::report::Report;
+use crate::systems::System as _;
 use crate::systems::atoll::{Atoll, Shape};
-use crate::systems::{Connection as _, System as _};
-use crate::usage::cpu_seconds;
+use crate::usage::{cpu_seconds, until_idle};
 
 /// Long enough for links to adapt their batching and compression to the load.
 const BURST: Duration = Duration::from_secs(1);
+/// Nodes clean up after a write once it is stable, which they check every second.
+const CLEANUP: Duration = Duration::from_secs(1);
 
-/// One build's store during a run.
+/// One build's store, and the totals of its bursts.
 struct Subject<'a> {
+    name: &'a str,
     load: Load<'a, Atoll>,
-    keys_before: u64,
-    cpu_seconds_before: f64,
-    loaded_for: Duration,
+    writes: f64,
+    seconds: f64,
 }
 
-/// Every second run reverses the order of the builds.
+/// The order of the builds reverses after each round of bursts, and between runs.
 pub(super) async fn run(run: u32, options: &Options, report: &mut Report) -> Result<()> {
     let mut programs: Vec<&Program> = options.programs.iter().collect();
     if run.is_multiple_of(2) {
         programs.reverse();
     }
-    let mut stores: Vec<Atoll> = Vec::new();
-    for program in &programs {
-        stores.push(Atoll::start(program, options, Shape::USUAL).await?);
+    let mut stores: Vec<(&str, Atoll)> = Vec::new();
+    for program in programs {
+        let store = Atoll::start(program, options, Shape::USUAL).await;
+        stores.push((&program.name, store.context(program.name.clone())?));
     }
     let mut subjects: Vec<Subject<'_>> = Vec::new();
-    for store in &stores {
-        subjects.push(Subject::warmed(store).await?);
+    for (name, store) in &stores {
+        subjects.push(Subject {
+            name,
+            load: Load::warmed(store).await.context((*name).to_owned())?,
+            writes: 0.0,
+            seconds: 0.0,
+        });
     }
+
+    let before: Vec<f64> = cpu_seconds_once_idle(&stores).await;
+    let mut order: Vec<&mut Subject<'_>> = subjects.iter_mut().collect();
     for _ in 0..options.seconds.as_millis().div_ceil(BURST.as_millis()) {
-        for subject in &mut subjects {
-            subject.burst().await?;
+        for subject in &mut order {
+            let cost = subject.load.puts(CONNECTIONS, Length::Time(BURST)).await;
+            let cost = cost.context(subject.name.to_owned())?;
+            subject.writes += cost.requests() as f64;
+            subject.seconds += cost.seconds;
         }
+        order.reverse();
     }
-    for (program, subject) in programs.iter().zip(&subjects) {
-        report.turn(run, &program.name);
-        subject.report(report);
-    }
-    for subject in &subjects {
-        subject.load.verify().await?;
+    let after: Vec<f64> = cpu_seconds_once_idle(&stores).await;
+
+    for (index, subject) in subjects.iter().enumerate() {
+        let verified = subject.load.verify().await;
+        verified.context(subject.name.to_owned())?;
+        report.turn(run, subject.name);
+        report.add(WRITES, subject.writes / (after[index] - before[index]));
+        report.add(RATE, subject.writes / subject.seconds);
     }
     Ok(())
 }
 
-impl<'a> Subject<'a> {
-    async fn warmed(store: &'a Atoll) -> Result<Self> {
-        let load = Load::warmed(store).await?;
-        Ok(Subject {
-            keys_before: load.keys,
-            load,
-            cpu_seconds_before: cpu_seconds(store.servers()),
-            loaded_for: Duration::ZERO,
-        })
-    }
-
-    /// Returns once all regions have the writes, so that replication does not slow the next store's burst.
-    async fn burst(&mut self) -> Result<()> {
-        let load = &mut self.load;
-        let (first, began) = (load.keys, Instant::now());
-        let latencies = drive(&mut load.connections, Length::Time(BURST), async |to, n| {
-            to.put(first + n).await
-        });
-        load.keys += latencies.await?.len() as u64;
-        self.loaded_for += began.elapsed();
-        let copies = load.system.servers().len();
-        load.system.settle(&mut load.connections[..copies]).await
-    }
-
-    /// CPU time includes the work between the bursts.
-    fn report(&self, report: &mut Report) {
-        let writes = (self.load.keys - self.keys_before) as f64;
-        let used_seconds = cpu_seconds(self.load.system.servers()) - self.cpu_seconds_before;
-        report.add(WRITES, writes / used_seconds);
-        report.add(RATE, writes / self.loaded_for.as_secs_f64());
-    }
+async fn cpu_seconds_once_idle(stores: &[(&str, Atoll)]) -> Vec<f64> {
+    let servers = || stores.iter().map(|(_, store)| store.servers());
+    tokio::time::sleep(CLEANUP).await;
+    join_all(servers().map(until_idle)).await;
+    servers().map(cpu_seconds).collect()
 }
