@@ -18,6 +18,7 @@ use crate::usage::{cpu_seconds, until_idle};
 
 /// Long enough for links to adapt their batching and compression to the load.
 const BURST: Duration = Duration::from_secs(1);
+const BURST_TIMEOUT: Duration = Duration::from_secs(120);
 /// Nodes clean up after a write once it is stable, which they check every second.
 const CLEANUP: Duration = Duration::from_secs(1);
 
@@ -27,6 +28,15 @@ struct Subject<'a> {
     load: Load<'a, Atoll>,
     writes: f64,
     seconds: f64,
+}
+
+impl Subject<'_> {
+    async fn burst(&mut self) -> Result<()> {
+        let cost = self.load.puts(CONNECTIONS, Length::Time(BURST)).await?;
+        self.writes += cost.requests() as f64;
+        self.seconds += cost.seconds;
+        Ok(())
+    }
 }
 
 /// The order of the builds reverses after each round of bursts, and between runs.
@@ -54,10 +64,7 @@ pub(super) async fn run(run: u32, options: &Options, report: &mut Report) -> Res
     let mut order: Vec<&mut Subject<'_>> = subjects.iter_mut().collect();
     for _ in 0..options.seconds.as_millis().div_ceil(BURST.as_millis()) {
         for subject in &mut order {
-            let cost = subject.load.puts(CONNECTIONS, Length::Time(BURST)).await;
-            let cost = cost.context(subject.name.to_owned())?;
-            subject.writes += cost.requests() as f64;
-            subject.seconds += cost.seconds;
+            super::within(BURST_TIMEOUT, subject.name, subject.burst()).await?;
         }
         order.reverse();
     }
