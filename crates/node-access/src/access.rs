@@ -34,6 +34,9 @@ pub struct Access {
     pub(crate) rates: Mutex<Rates>,
     /// A revision of the book, and its overlaps.
     overlaps: Mutex<(u64, Vec<String>)>,
+    /// Held while `overlaps` is computed.
+    finding_overlaps: Mutex<()>,
+    work: Work,
     anonymous_uses: Mutex<AnonymousUses>,
     pub(crate) sso_permits: tokio::sync::Semaphore,
     pub audit: Audit,
@@ -55,6 +58,8 @@ impl Access {
             passwords: Passwords::new(work),
             rates: Mutex::default(),
             overlaps: Mutex::default(),
+            finding_overlaps: Mutex::default(),
+            work,
             anonymous_uses: Mutex::default(),
             sso_permits: crate::sso::permits(),
             audit: Audit::new(node, clock.clone()),
@@ -70,7 +75,10 @@ impl Access {
 
     /// Changes the book. Everybody's standing is worked out anew.
     pub fn revise(&self, change: impl FnOnce(&mut Book)) {
-        let mut book = self.book.write().unwrap_or_else(PoisonError::into_inner);
+        // Finding overlaps holds the book for long.
+        let wait = || self.book.write().unwrap_or_else(PoisonError::into_inner);
+        let unlocked = self.book.try_write().ok();
+        let mut book = unlocked.unwrap_or_else(|| self.work.run_here(wait));
         change(&mut book);
         book.reconcile_keys();
         self.revision.fetch_add(1, Ordering::AcqRel);
@@ -126,13 +134,18 @@ impl Access {
 
     /// Describes the per-user keys that sources share, and updates their count in [`Access::status`]. Slow after a change.
     pub fn subject_overlaps(&self) -> Vec<String> {
-        let book = self.book();
-        let revision = self.revision.load(Ordering::Acquire);
-        let mut cached = lock(&self.overlaps);
-        if cached.0 != revision {
-            *cached = (revision, book.subject_overlaps());
+        let revision = || self.revision.load(Ordering::Acquire);
+        let is_outdated = || lock(&self.overlaps).0 != revision();
+        if is_outdated() {
+            self.work.run_here(|| {
+                let (_turn, book) = (lock(&self.finding_overlaps), self.book());
+                if is_outdated() {
+                    let found: Vec<String> = book.subject_overlaps();
+                    *lock(&self.overlaps) = (revision(), found);
+                }
+            });
         }
-        cached.1.clone()
+        lock(&self.overlaps).1.clone()
     }
 
     pub fn is_closed(&self) -> bool {

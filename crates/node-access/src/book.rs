@@ -386,9 +386,8 @@ impl Book {
         self.issuers.len()
     }
 
-    /// Parses one issuer at a time.
-    pub fn issuers(&self) -> impl Iterator<Item = StoredIssuer> {
-        self.names(ISSUERS, "").filter_map(|name| self.issuer(name))
+    pub fn issuer_names(&self) -> Vec<String> {
+        Vec::from_iter(self.issuers.keys().map(ToString::to_string))
     }
 }
 

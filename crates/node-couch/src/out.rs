@@ -17,6 +17,7 @@ use serde_json::Value as Json;
 use tokio::sync::mpsc;
 
 use atoll_node_http::sending::FirstFrame;
+use atoll_node_http::serializing;
 
 use super::Result;
 
@@ -37,7 +38,9 @@ struct Making {
 }
 
 pub(super) fn json(status: u16, value: &Json) -> Response {
-    whole(status, JSON, format!("{value}\n"))
+    let mut text: Vec<u8> = serializing::to_json(value).expect("a Value is JSON");
+    text.push(b'\n');
+    whole(status, JSON, text)
 }
 
 pub(super) fn whole(status: u16, media_type: &str, body: impl Into<Body>) -> Response {

@@ -237,7 +237,7 @@ pub(super) async fn bulk(call: Call, body: Body) -> Result<Response> {
     Ok(out::whole(
         201,
         out::JSON,
-        serde_json::to_vec(&Vec::from_iter(rows.chain(refused)))?,
+        atoll_node_http::serializing::to_json(&Vec::from_iter(rows.chain(refused)))?,
     ))
 }
 

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use tokio::net::TcpListener;
 use tokio::runtime::{Handle, RuntimeFlavor};
+use tokio::sync::Semaphore;
 
 use atoll_api::node_config::NodeConfig;
 use atoll_client::otlp::Outlet;
@@ -178,6 +179,15 @@ impl Work {
             work()
         } else {
             self.run_here(work)
+        }
+    }
+
+    /// Like [`Work::run_here`] while `threads` has a permit. Otherwise `work` blocks the caller's thread, which bounds the threads
+    /// and the memory of a burst.
+    pub fn run_bounded<T>(self, threads: &Semaphore, work: impl FnOnce() -> T) -> T {
+        match threads.try_acquire() {
+            Ok(_permit) => self.run_here(work),
+            Err(_) => work(),
         }
     }
 

@@ -76,6 +76,14 @@ pub(super) fn check_door(
     })
 }
 
+/// Whether a request needs the users. Others, such as health checks, must not wait while those are reloaded.
+fn has_caller(matter: Option<Matter>) -> bool {
+    matches!(
+        matter,
+        Some(Matter::State | Matter::Data | Matter::Administration)
+    )
+}
+
 /// What `Atoll-Forwarded` says of a caller.
 pub fn vouching_for(data: &Data) -> HeaderValue {
     HeaderValue::try_from(format!("for={}", STANDARD.encode(data.actor().carried())))
@@ -88,11 +96,12 @@ impl Visit {
             http.data().anonymous(),
             request.extensions().get::<MatchedPath>(),
         );
+        let matter: Option<Matter> = matter_of::<P>(request);
         Visit {
-            was_closed: data.access().is_closed(),
+            was_closed: has_caller(matter) && data.access().is_closed(),
             data,
             arrival: request.extensions().get().cloned(),
-            matter: matter_of::<P>(request),
+            matter,
             takes_strangers: matched
                 .is_some_and(|matched| P::takes_strangers(matched.as_str(), request.uri().path())),
             is_handed_on: false,
@@ -141,10 +150,7 @@ impl Visit {
         if !(is_of_client && self.matter == Some(Matter::Administration)) {
             check_door(http, request, self.matter)?;
         }
-        if !matches!(
-            self.matter,
-            Some(Matter::State | Matter::Data | Matter::Administration)
-        ) {
+        if !has_caller(self.matter) {
             return Ok(Admitted::Yes);
         }
         if self.awaits_replay() {
@@ -292,13 +298,11 @@ impl Visit {
         path: &str,
         status: StatusCode,
     ) {
+        if !has_caller(self.matter) {
+            return;
+        }
         let access = self.data.access();
-        let is_judged = matches!(
-            self.matter,
-            Some(Matter::State | Matter::Data | Matter::Administration)
-        );
-        if !is_judged
-            || !access.is_used()
+        if !access.is_used()
             || self.is_handed_on
             || matches!(self.data.actor().proof(), Proof::Node)
         {

@@ -27,6 +27,7 @@ mod protocol;
 mod quotes;
 mod receipts;
 pub mod sending;
+pub mod serializing;
 mod server;
 pub mod session;
 mod unread;

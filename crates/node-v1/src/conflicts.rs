@@ -105,7 +105,7 @@ pub(crate) async fn search(http: V1, request: Request) -> Answer {
 /// One row can hold 100 large values. The page's reservation bounds how many pages are serialized at once.
 fn page_response(http: &V1, page: &impl Serialize) -> Answer {
     let work = http.data().work();
-    work.run_here(|| reply::json(StatusCode::OK, page))
+    work.run_here(|| reply::json_here(StatusCode::OK, page))
 }
 
 pub(super) fn searched(query: &LedgerQuery) -> Result<ConflictFilter, Refused> {

@@ -2,7 +2,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use http::{StatusCode, Uri};
+use http::Uri;
 
 use atoll_api::http::FindQuery;
 use atoll_core::Key;
@@ -16,7 +16,7 @@ use atoll_store::query::Slots;
 
 use super::head::Head;
 use super::query::{self, invalid};
-use super::selection::Selection;
+use super::selection::{Selection, respond};
 use super::{Answer, V1, reply, session};
 use atoll_node_data::Source;
 use atoll_node_http::bounds::ANSWER_BYTES_MAX;
@@ -46,19 +46,19 @@ pub(super) async fn find_keys(http: &V1, head: &Head, uri: &Uri) -> Answer {
     selection.check(http, &collection)?;
     let mut lookup = lookup(&query, http.node().catalog().collections.get(&collection))?;
     lookup.bytes_max = selection.needs_slots().then_some(ANSWER_BYTES_MAX / 2);
-    let (mut page, vector) = if let Some(filter) = &query.filter {
+    let (answer, vector) = if let Some(filter) = &query.filter {
         let source = Source::Lookup(query.field.clone(), lookup);
         Box::pin(selection.filtered_page(http, collection, source, filter)).await?
     } else {
         let show = move |lens: &Lens<'_>, keys: Vec<(Key, Slots)>, next: Option<Vec<u8>>| {
-            selection.page(lens, keys, next.map(|next| URL_SAFE_NO_PAD.encode(next)))
+            let next: Option<String> = next.map(|next| URL_SAFE_NO_PAD.encode(next));
+            respond(selection.page(lens, keys, next), true)
         };
         http.data()
             .find(collection, &query.field, lookup, show)
             .await?
     };
-    page.count = page.count.or(Some(page.items.len()));
-    let mut response = reply::json(StatusCode::OK, &page)?;
+    let mut response = answer?;
     reply::saw(http, &mut response, &vector);
     Ok(response)
 }

@@ -15,7 +15,7 @@ use atoll_store::query::{PageBounds, Slots};
 
 use super::head::Head;
 use super::query::invalid;
-use super::selection::Selection;
+use super::selection::{Selection, respond};
 use super::shown::{self, Shown};
 use super::{Answer, V1, find, reply, session};
 use atoll_core::CollectionName;
@@ -48,19 +48,20 @@ pub(crate) async fn list_keys(http: V1, request: Request) -> Answer {
         fields: query.fields.as_deref().map(Projection::parse).transpose()?,
     };
     selection.check(&http, &collection)?;
-    let (page, vector) = if let Some(filter) = &query.filter {
+    let (answer, vector) = if let Some(filter) = &query.filter {
         Box::pin(selection.filtered_page(&http, collection, Source::Listing(bounds), filter))
             .await?
     } else {
         let needs_slots = selection.needs_slots();
         let show = move |lens: &Lens<'_>, keys: Vec<(Key, Slots)>, next: Option<Key>| {
-            selection.page(lens, keys, next.map(|key| key.as_str().to_owned()))
+            let next: Option<String> = next.map(|key| key.as_str().to_owned());
+            respond(selection.page(lens, keys, next), false)
         };
         http.data()
             .list(collection, bounds, needs_slots, show)
             .await?
     };
-    let mut response = reply::json(StatusCode::OK, &page)?;
+    let mut response = answer?;
     reply::saw(&http, &mut response, &vector);
     Ok(response)
 }

@@ -14,6 +14,7 @@ use atoll_core::VersionVector;
 
 use super::{Answer, V1, condition, session};
 use atoll_node_http::problem::Refused;
+use atoll_node_http::serializing;
 
 pub(crate) const SESSION: HeaderName = HeaderName::from_static(header::SESSION);
 pub(crate) const CONTEXT: HeaderName = HeaderName::from_static(header::CONTEXT);
@@ -46,7 +47,16 @@ pub(crate) fn with_type(
 
 /// A shape as JSON.
 pub(crate) fn json(status: StatusCode, shape: &impl Serialize) -> Answer {
-    match serde_json::to_vec(shape) {
+    serialized(status, serializing::to_json(shape))
+}
+
+/// The same for a caller that has already left the worker, unless the shape is short.
+pub(crate) fn json_here(status: StatusCode, shape: &impl Serialize) -> Answer {
+    serialized(status, serde_json::to_vec(shape))
+}
+
+fn serialized(status: StatusCode, text: serde_json::Result<Vec<u8>>) -> Answer {
+    match text {
         Ok(text) => Ok(json_text(status, text)),
         Err(error) => {
             tracing::error!(%error, "cannot serialize a response");

@@ -1,5 +1,7 @@
 //! What listings and lookups have in common: the filter, and the contents of each item.
 
+use http::StatusCode;
+
 use atoll_api::http::{QueryItem, QueryPage};
 use atoll_core::permission::Verb;
 use atoll_core::selector::{self, Dialect, Filter, Projection};
@@ -11,7 +13,7 @@ use atoll_node_http::problem::Refused;
 use atoll_store::query::Slots;
 
 use super::query::invalid;
-use super::{V1, condition, page};
+use super::{Answer, V1, condition, page, reply};
 
 /// The memory of a regular expression, which counts as a hundred conditions.
 const REGEX_BYTES: usize = 3 << 20;
@@ -76,7 +78,7 @@ impl Selection {
         collection: CollectionName,
         source: Source,
         text: &str,
-    ) -> Result<(QueryPage, VersionVector), Refused> {
+    ) -> Result<(Answer, VersionVector), Refused> {
         http.data().check_concerned(Verb::Read, &collection)?;
         let catalog = http.node().catalog();
         let spec = data::lens(&catalog, &collection)?.spec;
@@ -85,11 +87,18 @@ impl Selection {
         let bytes =
             2 * depth::tree_bytes(text.as_bytes()) + REGEX_BYTES * (filter.conditions / 100);
         let _memory = http.body_share(bytes)?;
+        let is_lookup: bool = matches!(source, Source::Lookup(..));
         let show = move |lens: &Lens<'_>, keys: Vec<(Key, Slots)>, filtered: Filtered| {
             let mut page = self.page(lens, keys, filtered.next);
             (page.scanned, page.index) = (Some(filtered.scanned), filtered.index);
-            page
+            respond(page, is_lookup)
         };
         Ok(http.data().filter(collection, source, filter, show).await?)
     }
+}
+
+/// Call this within the read, whose thread and memory then cover the response. A lookup always has a `count`.
+pub(super) fn respond(mut page: QueryPage, is_lookup: bool) -> Answer {
+    page.count = page.count.or(is_lookup.then_some(page.items.len()));
+    reply::json_here(StatusCode::OK, &page)
 }

@@ -24,7 +24,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 
 use atoll_node_access::{Access, Actor, Book, Standing};
 use atoll_node_region::node::LocalRegion;
@@ -37,6 +37,8 @@ use super::{Data, DataError};
 
 /// A follower that may lack a user or a grant waits so long for its leader.
 const CATCHES_UP_WITHIN: Duration = Duration::from_secs(1);
+/// Tasks that read changed users, or wait for that, on threads of their own. A change wakes every open feed.
+const READING_THREADS_MAX: usize = 16;
 
 /// What a node keeps about users.
 pub(super) struct Users {
@@ -44,6 +46,7 @@ pub(super) struct Users {
     /// How many changes are in the book.
     read: AtomicU64,
     reading: Mutex<()>,
+    reading_threads: Semaphore,
     /// Held from reading the book until what was decided by it is committed.
     changing: tokio::sync::Mutex<()>,
     fetches: Mutex<BTreeMap<String, upkeep::Fetch>>,
@@ -64,6 +67,7 @@ impl Users {
             access,
             read: AtomicU64::new(0),
             reading: Mutex::default(),
+            reading_threads: Semaphore::new(READING_THREADS_MAX),
             changing: tokio::sync::Mutex::default(),
             fetches: Mutex::default(),
             fetching: tokio::sync::Mutex::default(),
@@ -88,24 +92,29 @@ impl Data {
     /// With every change that this node has applied.
     pub fn access(&self) -> &Access {
         let users = &self.0.users;
-        if users.read.load(Ordering::Acquire) != self.node().raft().published.users.count() {
-            self.read_changes();
+        let read: u64 = users.read.load(Ordering::Acquire);
+        if read != self.node().raft().published.users.count() && !self.keeps_book(read) {
+            // Parsing many users or issuers takes seconds, and so does waiting for the thread that parses them.
+            let threads: &Semaphore = &users.reading_threads;
+            self.work().run_bounded(threads, || self.read_changes());
         }
         &users.access
     }
 
-    /// While the state is being replaced it is half of one, and the book stays as it was.
+    /// While the state is being replaced it is half of one, and a book that was `read` stays as it was.
+    fn keeps_book(&self, read: u64) -> bool {
+        let published = &self.node().raft().published;
+        read > 0 && (published.is_replacing() || published.incarnation().is_copying)
+    }
+
     fn read_changes(&self) {
         let (users, node) = (&self.0.users, self.node());
         let (_one, changes) = (
             users.reading.lock().unwrap_or_else(PoisonError::into_inner),
             &node.raft().published.users,
         );
-        let is_half = || {
-            node.raft().published.is_replacing() || node.raft().published.incarnation().is_copying
-        };
         let read = users.read.load(Ordering::Acquire);
-        if read == changes.count() || (read > 0 && is_half()) {
+        if read == changes.count() || self.keeps_book(read) {
             return;
         }
         let (count, keys) = changes.take();
@@ -122,7 +131,7 @@ impl Data {
         });
         match outcome {
             // A replacement has begun meanwhile. All are read again when it ends.
-            _ if read > 0 && is_half() => {}
+            _ if self.keeps_book(read) => {}
             Ok(Changed::All(whole)) => users.access.revise(|book| book.replace_records(*whole)),
             Ok(Changed::Some(records)) => users.access.revise(|book| {
                 for one in &records {

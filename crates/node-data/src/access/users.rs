@@ -80,8 +80,11 @@ impl Data {
 
     /// What `show` makes of each issuer. All of them together can be too large to keep parsed.
     pub fn issuers<T>(&self, show: impl Fn(StoredIssuer) -> T) -> Result<Vec<T>, DataError> {
-        let shown = |one: StoredIssuer| show(self.with_problem(one));
-        self.read_users(|book| book.issuers().map(shown).collect())
+        // One lock for all of them would delay a change of the book, and all requests behind that change.
+        let stored = |name: &String| self.access().book().issuer(name);
+        let names: Vec<String> = self.read_users(Book::issuer_names)?;
+        let issuers = names.iter().filter_map(stored);
+        Ok(issuers.map(|one| show(self.with_problem(one))).collect())
     }
 
     fn with_problem(&self, mut issuer: StoredIssuer) -> StoredIssuer {
