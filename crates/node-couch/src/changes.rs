@@ -118,6 +118,13 @@ impl Kind {
     pub(super) fn is_list(self) -> bool {
         matches!(self, Kind::Normal | Kind::Longpoll)
     }
+
+    fn heartbeat(self) -> &'static str {
+        match self {
+            Kind::EventSource => "event: heartbeat\ndata: \n\n",
+            Kind::Normal | Kind::Longpoll | Kind::Continuous => "\n",
+        }
+    }
 }
 
 impl Silence {
@@ -208,7 +215,7 @@ impl Feed {
         let (mut last_word, mut has_waited) = (Instant::now(), false);
         loop {
             let before = out.rows;
-            match Box::pin(self.send_all(&mut out)).await {
+            match Box::pin(self.send_all(&mut out, &mut last_word)).await {
                 // The database was deleted. The client learns that by its next request.
                 Err(error) if has_waited && error.name == "not_found" && out.rows == before => {
                     break;
@@ -263,17 +270,13 @@ impl Feed {
             {
                 return false;
             }
-            out.text(if self.kind == Kind::EventSource {
-                "event: heartbeat\ndata: \n\n"
-            } else {
-                "\n"
-            });
+            out.text(self.kind.heartbeat());
             *last_word = Instant::now();
         }
     }
 
     /// Up to the last change, or to the limit: a shorter page means the end to clients.
-    async fn send_all(&mut self, out: &mut Out) -> Result<()> {
+    async fn send_all(&mut self, out: &mut Out, last_word: &mut Instant) -> Result<()> {
         while out.rows < self.limit {
             let (reading, wanted) = (
                 self.reading.clone(),
@@ -329,6 +332,15 @@ impl Feed {
                         .for_each(|last| self.reading.since.raise(*last));
                 }
                 break;
+            }
+            // A filter can reject the changes of a large database for minutes.
+            if self.silence.has_heartbeat
+                && !matches!(self.filter, Filter::None)
+                && last_word.elapsed() >= self.silence.length
+            {
+                out.text(self.kind.heartbeat());
+                out.flush().await;
+                *last_word = Instant::now();
             }
             tokio::task::yield_now().await;
         }

@@ -29,6 +29,16 @@ test("a continuous feed has heartbeats, and a line for each change", async () =>
   assert.equal((await call("POST", `${url}/_ensure_full_commit`)).instance_start_time, "0");
 });
 
+test("a feed has heartbeats while its filter rejects changes", async () => {
+  const url = await database();
+  const filters = { slow: "function (doc) { for (var n = 0; n < 100000; n++); return doc.last; }" };
+  await call("POST", `${url}/_bulk_docs`, { docs: [{ _id: "_design/f", filters }, ...Array.from({ length: 500 }, () => ({}))] });
+  await call("PUT", `${url}/last`, { last: true });
+  const text = await (await fetch(`${url}/_changes?feed=continuous&heartbeat=50&limit=1&filter=f/slow`)).text();
+  assert.ok(text.startsWith("\n"));
+  assert.deepEqual(text.split("\n").filter(Boolean).map((line) => JSON.parse(line).id ?? "end"), ["last", "end"]);
+});
+
 test("attachments come as multipart/related, also packed, and go as multipart/mixed", async () => {
   const [url, data, packed] = [await database(), randomBytes(900_000), gzipSync("text ".repeat(1000))];
   const _attachments = {
