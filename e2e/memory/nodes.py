@@ -39,6 +39,7 @@ class Node:
         self.config = directory / f"{name}.yaml"
         self.group = parent_group / f"atoll-{os.getpid()}-{name}" if parent_group else None
         self.deaths: list[str] = []
+        self.mapped_mib = 0
         self.environment: dict[str, str] = {}
 
     def start(self, program: str) -> None:
@@ -91,6 +92,12 @@ class Node:
         peak = int(re.findall(r"VmHWM:\s+(\d+)", (process / "status").read_text())[0]) >> 10
         (process / "clear_refs").write_text("5")
         return peak
+
+    def take_mapped_mib(self) -> int:
+        """Pages of the program and its libraries that were resident now and at the previous call. Nodes share them, and the kernel can evict them."""
+        earlier = self.mapped_mib
+        self.mapped_mib = int(re.findall(r"RssFile:\s+(\d+)", Path(f"/proc/{self.process.pid}/status").read_text())[0]) >> 10
+        return min(earlier, self.mapped_mib)
 
 
 def free_ports(names: list[str]) -> dict[str, list[int]]:

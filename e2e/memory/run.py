@@ -172,8 +172,9 @@ def measure(
 
 def last_cells(nodes: list[Node], began: float, problems: list[str]) -> list[object]:
     peaks = {node: node.take_peak_mib() for node in nodes}
-    # Resident memory includes shared pages of the binary, so the kernel's verdict takes precedence.
-    problems = problems + [f"{node.name} exceeded its limit" for node, peak in peaks.items() if not node.group and peak > node.limit_mib]
+    # In a control group, the kernel decides.
+    problems = problems + [f"{node.name} exceeded its limit" for node, peak in peaks.items()
+                           if not node.group and peak - node.take_mapped_mib() > node.limit_mib]
     for node in nodes:
         problems += node.deaths
         node.deaths = []
