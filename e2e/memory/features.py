@@ -23,15 +23,33 @@ def everything(shrink: int) -> Workloads:
 def indexes(shrink: int) -> Workloads:
     loose = f"/v1/collections/loose/keys/{'k' * 1024}"
     yield "putKey with an unenforced array index", first_few(web("PUT", loose, {"tags": list(range(165_000 // shrink))}), SMALL_READ)
+    yield "listKeys over the elements of a long array", web("GET", "/v1/collections/loose/keys?field=/tags&count=true", also=[413])
     yield "dropCollection with a large index", drop("loose")
     tags = [[{"collection": "paired", "key": "a", "patch": {"tags": list(range(1000 * n, 1000 * n + 1000 // shrink)), "n": n}}] for n in range(64)]
-    *siblings, last = concurrently(tags, also=[413])
+    *siblings, last = concurrently(tags)
     yield "batch of siblings in a compound index", after(iter(siblings), last)
     texts = [{"text": letter * (1_000_000 // shrink)} for letter in "abc"]
     *siblings, last = concurrently([{"collection": "paired", "key": "b", "patch": patch}] for patch in [*texts, *({"m": n} for n in range(64))])
     yield "batch of long siblings in a compound index", after(iter(siblings), last)
+    yield from many_arrays(shrink)
     setup = web("PUT", "/v1/collections/homed/keys/k", {"home": "\n" * (500_000 // shrink)})
     yield "batch with a long home field", after(iter([setup]), batch([{"collection": "homed", "key": "k", "patch": {}}] * (10_000 // shrink)))
+
+
+def many_arrays(shrink: int) -> Workloads:
+    """Each patch moves 2,000 index rows."""
+    keys: list[Operation] = [{"collection": "paired", "key": f"array{n}"} for n in range(10_000 // shrink)]
+    tags, seconds = list(range(1000)), itertools.count()
+    setup = (batch([{**key, "put": {"tags": tags}} for key in keys[n:n + 2500]]) for n in range(0, len(keys), 2500))
+
+    def change(node: Node) -> bool:
+        second = next(seconds)
+        return batch([{**key, "patch": {"n": second}} for key in keys])(node)
+
+    yield "batch that changes the second field of many arrays", after(setup, change)
+    yield "listKeys in an index with a backlog", web("GET", "/v1/collections/paired/keys?field=/tags&equals=999&count=true")
+    yield "batch that deletes many indexed arrays", first_few(batch([{**key, "delete": True} for key in keys]), SMALL_READ)
+    yield "dropCollection with an index backlog", drop("paired")
 
 
 def merge_functions(shrink: int) -> Workloads:
@@ -167,7 +185,7 @@ def drop(collection: str) -> Request:
     return first_few(web("DELETE", f"/v1/admin/collections/{collection}?keepDeclared=true"), SMALL_READ)
 
 
-def concurrently(batches: Iterable[list[Operation]], also: Iterable[int] = ()) -> Iterator[Request]:
+def concurrently(batches: Iterable[list[Operation]]) -> Iterator[Request]:
     """Requests that share the context of the first one, so their writes conflict."""
     context: list[str] = []
 
@@ -176,7 +194,7 @@ def concurrently(batches: Iterable[list[Operation]], also: Iterable[int] = ()) -
             if not context:
                 context.append(fetch(node, "/v1/collections/probe/keys/absent")[1]["atoll-context"])
             # A slot holds a limited number of siblings.
-            return batch([{**one, "context": context[0]} for one in operations], [412, *also])(node)
+            return batch([{**one, "context": context[0]} for one in operations], [412])(node)
 
         return send
 

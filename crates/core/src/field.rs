@@ -63,8 +63,6 @@ pub enum FieldType {
 
 /// Most elements of an indexed array.
 pub const ELEMENTS_MAX: usize = 1000;
-/// Most rows to which a client can grow one key in an index whose second field has siblings.
-pub const SIBLING_ROWS_MAX: usize = 100_000;
 
 impl FieldType {
     /// All of them. Their numbers are stored.

@@ -119,8 +119,8 @@ impl Level {
     pub const EXACT_LIMITS: Level = Level::TENTH;
     /// A command skips its remaining requests or remote entries once it has done much work, and the leader proposes them again.
     pub const BOUNDED_COMMANDS: Level = Level::TENTH;
-    /// A client cannot multiply a key's index rows beyond [a limit](crate::field::SIBLING_ROWS_MAX) with siblings of a second field.
-    pub const BOUNDED_SIBLING_ROWS: Level = Level::TENTH;
+    /// Once a command has moved many rows of array and compound indexes, background steps move the rest. Builds count rows too.
+    pub const INDEX_BACKLOG: Level = Level::TENTH;
     /// A request has a memory [allowance](crate::Allowance), and Redis commands keep only the names of a Set or Map in memory.
     pub const ALLOWANCES: Level = Level::TENTH;
     /// Login sessions are signed cookies, whose keys are stored with the users.

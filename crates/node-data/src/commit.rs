@@ -10,6 +10,7 @@ use atoll_core::{Dot, RegionName, VersionVector};
 use atoll_store::{Catalog, Request, Written};
 
 use super::allowance::{Attempts, run_reserved};
+use super::index_backlog;
 use super::requeue::cancelled_prefix;
 use super::scripts::ScriptStep;
 use super::session::shown_regions;
@@ -161,6 +162,9 @@ impl Data {
 
     /// Writes, once the region has what the caller has seen. A concern that can never be met is refused before.
     pub(super) async fn commit_here(&self, write: &Write) -> Result<Receipt, DataError> {
+        if index_backlog::is_paced(write) {
+            Box::pin(self.wait_for_index_backlog(write)).await;
+        }
         let mut attempts = Attempts::default();
         loop {
             let result = self.attempt_commit(write, &mut attempts).await;

@@ -55,6 +55,7 @@ mod filtering;
 pub mod functions;
 mod home;
 pub mod home_call;
+mod index_backlog;
 mod key_locks;
 pub mod leader;
 mod list;

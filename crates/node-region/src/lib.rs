@@ -25,7 +25,7 @@ mod clock_guard;
 mod clock_witnesses;
 mod collections;
 pub mod comparing;
-mod deferred_deletes;
+mod deferred_work;
 mod dropping;
 pub mod ephemeral;
 pub mod escrow;

@@ -200,12 +200,16 @@ impl RaftNode {
 
     /// Half of the reserve stays for flushing, compacting and truncating.
     pub(crate) fn has_reserve(&self) -> bool {
+        self.has_reserve_quarters(2)
+    }
+
+    pub(crate) fn has_reserve_quarters(&self, quarters: u64) -> bool {
         match self.engine.writable() {
             Err(EngineError::DiskFull {
                 free_bytes,
                 reserve_bytes,
                 ..
-            }) => free_bytes >= reserve_bytes / 2,
+            }) => free_bytes >= reserve_bytes / 4 * quarters,
             writable => writable.is_ok(),
         }
     }

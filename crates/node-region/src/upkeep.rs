@@ -11,7 +11,7 @@ use crate::node::LocalRegion;
 pub use crate::on_leading::CatalogDigest;
 use crate::on_leading::lead;
 use crate::{
-    backup, clock_guard, clock_witnesses, comparing, deferred_deletes, dropping, ephemeral, escrow,
+    backup, clock_guard, clock_witnesses, comparing, deferred_work, dropping, ephemeral, escrow,
     expiry, level, majority, members, nodes, pacing, recovery, retention, revisions, rollback,
     rules, status, two_stores, wellbeing,
 };
@@ -92,7 +92,8 @@ impl LocalRegion {
         self.chore("repair", comparing::judging::drive(self.comparing.clone()));
         self.chore("keep-rules", rules::drive(me()));
         self.chore("agree", majority::drive(self.consensus.clone()));
-        self.chore("finish-deletes", deferred_deletes::drive(me()));
+        self.chore("finish-deletes", deferred_work::finish_deletes(me()));
+        self.chore("finish-backlogs", deferred_work::finish_backlogs(me()));
         self.chore("clear-dropped", dropping::drive(me()));
         self.chore("reclaim-dropped", dropping::reclaim(me()));
         self.chore("keep-revisions", revisions::drive(me()));

@@ -1,13 +1,17 @@
 //! Finds Documents by a declared field. A row of the index is a hint: the key is read, and the policy decides.
 
+mod backlog;
+mod derived;
 mod readable;
 
+use std::cmp::Ordering;
 use std::ops::Bound;
 
 use atoll_core::selector::IndexRanges;
 use atoll_core::view::Lens;
 use atoll_core::{DataType, Key, expiry};
 
+use self::backlog::Backlog;
 use self::readable::ReadableRows;
 use crate::engine::{Direction, Family, Read, flow};
 use crate::error::StoreError;
@@ -19,7 +23,7 @@ use crate::{footprint, recount};
 
 /// Rows that are fetched at once when the first ones have not filled the page.
 const MORE_ROWS: usize = 256;
-/// Rows of unreadable keys that are skipped before each step of [`ReadableRows`].
+/// Unreadable or outdated rows that one scan skips. A step of [`ReadableRows`] follows if the caller cannot read all keys.
 const SKIPPED_ROWS: usize = 2048;
 
 /// Which keys are wanted.
@@ -50,6 +54,11 @@ pub struct Matches {
     pub next: Option<Vec<u8>>,
 }
 
+/// About the memory of a row in a list or tree.
+fn row_bytes(row: &[u8]) -> usize {
+    row.len() + 64
+}
+
 /// A filter can skip the key that was too large, and a later one can be larger.
 fn count_rows(read: &dyn Read, index: &Index, rows: &[Vec<u8>]) {
     let mut earlier_bytes: usize = 0;
@@ -78,10 +87,43 @@ impl Lookup {
         lens: &Lens<'_>,
         index: &Index,
     ) -> Result<Matches, StoreError> {
-        self.scan(read, lens, index, &Scan::new(&|_: &Slots| true, self.limit))
+        match self.bytes_max {
+            Some(_) => self.scan(read, lens, index, &Scan::new(&|_: &Slots| true, self.limit)),
+            None => self.keys(read, lens, index),
+        }
     }
 
-    /// Reads one page of the keys that `scan` accepts.
+    /// Reads each key once, because one array can have all rows of the page.
+    fn keys(&self, read: &dyn Read, lens: &Lens<'_>, index: &Index) -> Result<Matches, StoreError> {
+        let backlog = Backlog::read(self, read, lens, index, self.limit + 1)?;
+        let start: Option<&[u8]> = self.start.as_deref();
+        let mut rows = self.rows(read, lens, index, &backlog, start, self.limit + 1)?;
+        let next: Option<Vec<u8>> = rows.drain(self.limit.min(rows.len())..).next();
+        read.keep_memory(rows.iter().map(|row| 2 * row_bytes(row)).sum())?;
+        let mut by_key = Vec::<(Key, &[u8], usize)>::with_capacity(rows.len());
+        for (position, row) in rows.iter().enumerate() {
+            let (value, key) = index::decode_row(index, row)?;
+            by_key.push((key, value, position));
+        }
+        by_key.sort_unstable();
+        let mut found: Vec<Option<Key>> = vec![None; rows.len()];
+        for own in by_key.chunk_by(|a, b| a.0 == b.0) {
+            let (key, mut missing) = (&own[0].0, own.len());
+            let slots: Slots = self.field_slots(read, index, key)?;
+            for shown in index.field.shown(lens, &slots) {
+                if let Ok(at) = own.binary_search_by(|(_, value, _)| (*value).cmp(&shown[..])) {
+                    missing -= usize::from(found[own[at].2].replace(key.clone()).is_none());
+                }
+                if missing == 0 {
+                    break;
+                }
+            }
+        }
+        let keys = Vec::from_iter(found.into_iter().flatten().map(|key| (key, Slots::new())));
+        Ok(Matches { keys, next })
+    }
+
+    /// Reads one page of the whole Documents that `scan` accepts.
     ///
     /// # Errors
     /// When the state cannot be read.
@@ -99,9 +141,11 @@ impl Lookup {
                 || scan.is_exhausted()
                 || self.bytes_max.is_some_and(|max| bytes > max)
         };
+        // The row after the last examined one starts the next page.
+        let backlog = Backlog::read(self, read, lens, index, scan.remaining().saturating_add(1))?;
         let (mut next, mut count) = (self.start.clone(), self.limit);
         loop {
-            let mut rows = self.rows(read, lens, index, next.as_deref(), count + 1)?;
+            let mut rows = self.rows(read, lens, index, &backlog, next.as_deref(), count + 1)?;
             next = if rows.len() > count { rows.pop() } else { None };
             for (position, row) in rows.iter().enumerate() {
                 if is_full(keys.len(), bytes, kept_bytes) {
@@ -111,21 +155,15 @@ impl Lookup {
                     });
                 }
                 let (value, key) = index::decode_row(index, row)?;
-                let mut slots = match self.bytes_max {
-                    Some(_) => query::slots(read, &index.collection, &key)
-                        .inspect_err(|_| count_rows(read, index, &rows[position + 1..]))?,
-                    None => index
-                        .field
-                        .slots(&Transaction::new(read, 0), &index.slot(&key))?,
-                };
+                let mut slots = query::slots(read, &index.collection, &key)
+                    .inspect_err(|_| count_rows(read, index, &rows[position + 1..]))?;
                 bytes += query::size_of(&slots);
                 expiry::hide(&mut slots, || self.now_ms);
                 if scan.accepts(index.field.shows(lens, &slots, value), &slots) {
-                    let kept: Slots = self.bytes_max.map(|_| slots).unwrap_or_default();
-                    let more_bytes = footprint::overhead_bytes(&kept) + 2 * query::size_of(&kept);
+                    let more_bytes = footprint::overhead_bytes(&slots) + 2 * query::size_of(&slots);
                     read.keep_memory(more_bytes)?;
                     kept_bytes += more_bytes;
-                    keys.push((key, kept));
+                    keys.push((key, slots));
                 }
             }
             if next.is_none() || is_full(keys.len(), bytes, kept_bytes) {
@@ -140,11 +178,21 @@ impl Lookup {
         }
     }
 
-    fn is_wanted(&self, index: &Index, row: &[u8]) -> bool {
-        self.under.as_ref().is_none_or(|prefixes| {
-            let is_under = |key: Key| prefixes.iter().any(|one| key.as_str().starts_with(one));
-            index::decode_row(index, row).is_ok_and(|(_, key)| is_under(key))
-        })
+    /// The slots that determine a key's rows.
+    fn field_slots(&self, read: &dyn Read, index: &Index, key: &Key) -> Result<Slots, StoreError> {
+        let state = Transaction::new(read, 0);
+        let mut slots: Slots = index.field.slots(&state, &index.slot(key))?;
+        expiry::hide(&mut slots, || self.now_ms);
+        Ok(slots)
+    }
+
+    fn order(&self, a: &[u8], b: &[u8]) -> Ordering {
+        if self.reverse { b.cmp(a) } else { a.cmp(b) }
+    }
+
+    fn is_wanted(&self, key: &Key) -> bool {
+        let is_under = |prefix: &String| key.as_str().starts_with(prefix);
+        (self.under.as_ref()).is_none_or(|prefixes| prefixes.iter().any(is_under))
     }
 
     /// Up to `count` rows from `start` on, without their common prefix.
@@ -153,6 +201,7 @@ impl Lookup {
         read: &dyn Read,
         lens: &Lens<'_>,
         index: &Index,
+        backlog: &Backlog,
         start: Option<&[u8]>,
         count: usize,
     ) -> Result<Vec<Vec<u8>>, StoreError> {
@@ -161,29 +210,54 @@ impl Lookup {
             .as_ref()
             .and_then(|prefixes| self.ranges.of_keys(&index.field, prefixes));
         let ranges = narrowed.as_ref().unwrap_or(&self.ranges);
+        let is_skipped = |row: &[u8]| {
+            let is_wanted = || index::decode_row(index, row).is_ok_and(|it| self.is_wanted(&it.1));
+            (self.under.is_some() && !is_wanted()) || backlog.skips(index, row)
+        };
         let mut readable = ReadableRows::new(self, start, count);
         let (mut rows, mut from) = (Vec::new(), start.map(<[u8]>::to_vec));
+        let derived: &[Vec<u8>] = backlog.rows_from(self, start);
         loop {
-            from = self.add_rows(read, index, ranges, from.as_deref(), count, &mut rows)?;
+            let mut skipped: usize = 0;
+            let mut stopped_at = None::<Vec<u8>>;
+            self.visit_rows(read, index, ranges, from.as_deref(), &mut |row: &[u8]| {
+                let earlier: usize = derived.partition_point(|it| self.order(it, row).is_lt());
+                if rows.len() + earlier >= count {
+                    return false;
+                }
+                if derived.get(earlier).is_some_and(|it| it == row) || is_skipped(row) {
+                    skipped += 1;
+                    stopped_at = (skipped == SKIPPED_ROWS).then(|| row.to_vec());
+                } else {
+                    rows.push(row.to_vec());
+                }
+                rows.len() < count && stopped_at.is_none()
+            })?;
+            from = stopped_at;
             if from.is_none() {
-                return Ok(rows);
+                break;
             }
-            if let Some(rows) = readable.step(read, lens, &index.field)? {
+            if self.under.is_some()
+                && let Some(rows) = readable.step(read, lens, &index.field)?
+            {
                 return Ok(rows);
             }
         }
+        rows.extend(derived.iter().take(count).cloned());
+        rows.sort_by(|a, b| self.order(a, b));
+        rows.truncate(count);
+        Ok(rows)
     }
 
-    /// Extends `rows` to `count` rows. If it stops early after [`SKIPPED_ROWS`], returns the last row that it skipped.
-    fn add_rows(
+    /// Visits the stored rows from `start` on, until `visit` returns `false`.
+    fn visit_rows(
         &self,
         read: &dyn Read,
         index: &Index,
         ranges: &IndexRanges,
         start: Option<&[u8]>,
-        count: usize,
-        rows: &mut Vec<Vec<u8>>,
-    ) -> Result<Option<Vec<u8>>, StoreError> {
+        visit: &mut dyn FnMut(&[u8]) -> bool,
+    ) -> Result<(), StoreError> {
         let mut ranges = Vec::from_iter(ranges.as_slice());
         let direction = if self.reverse {
             ranges.reverse();
@@ -192,7 +266,7 @@ impl Lookup {
             Direction::Forward
         };
         let prefix_bytes = index.row(b"", b"").len();
-        let (mut skipped, mut stopped_at) = (0_usize, None::<Vec<u8>>);
+        let mut continues: bool = true;
         for range in ranges {
             let (mut from, mut to) = (index.row(&range.from, b""), index.row(&range.to, b""));
             match start {
@@ -209,21 +283,15 @@ impl Lookup {
                 Bound::Excluded(&to),
                 direction,
                 &mut |row, _| {
-                    let row = &row[prefix_bytes..];
-                    if self.is_wanted(index, row) {
-                        rows.push(row.to_vec());
-                    } else {
-                        skipped += 1;
-                        stopped_at = (skipped == SKIPPED_ROWS).then(|| row.to_vec());
-                    }
-                    flow(rows.len() < count && stopped_at.is_none())
+                    continues = visit(&row[prefix_bytes..]);
+                    flow(continues)
                 },
             )?;
-            if rows.len() == count || stopped_at.is_some() {
+            if !continues {
                 break;
             }
         }
-        Ok(stopped_at)
+        Ok(())
     }
 }
 

@@ -29,6 +29,7 @@ use crate::transfer;
 mod agreeing;
 mod awaiting;
 mod backfill;
+mod backlog;
 mod command_limit;
 mod conflict_counts;
 mod copying;
@@ -77,6 +78,7 @@ pub struct Region {
     bulk_deletes_min: usize,
     deferred_deletes_min: usize,
     abridged_batch_min: usize,
+    immediate_index_work_max: usize,
     /// `false` only if no delete is deferred. It changes no result.
     may_have_deferred: bool,
     log_head: log_head::LogHead,
@@ -104,6 +106,8 @@ struct Work<'a> {
     entry_bytes: usize,
     /// Of the replies in `group`.
     reply_bytes: usize,
+    /// The current command's work on rows that a backlog could have taken.
+    index_work: usize,
 }
 
 /// When a group is abandoned with [`EngineError::OverBudget`].
@@ -173,6 +177,7 @@ impl Region {
             bulk_deletes_min: BULK_DELETES_MIN,
             deferred_deletes_min: DEFERRED_DELETES_MIN,
             abridged_batch_min: 0,
+            immediate_index_work_max: backlog::IMMEDIATE_WORK_MAX,
             may_have_deferred,
             log_head: log_head::LogHead::default(),
         }))
@@ -190,6 +195,7 @@ impl Region {
                 bulk_deletes_min: self.bulk_deletes_min,
                 deferred_deletes_min: self.deferred_deletes_min,
                 abridged_batch_min: self.abridged_batch_min,
+                immediate_index_work_max: self.immediate_index_work_max,
                 ..region
             };
         }
@@ -221,6 +227,11 @@ impl Region {
     /// For tests: sets the number of writes from which a delete is deferred. All nodes of a region need the same number.
     pub fn set_deferred_deletes_min(&mut self, writes: usize) {
         self.deferred_deletes_min = writes;
+    }
+
+    /// For tests: sets the work after which a command adds keys to index backlogs. All nodes of a region need the same number.
+    pub fn set_immediate_index_work_max(&mut self, work: usize) {
+        self.immediate_index_work_max = work;
     }
 
     /// For tests: drafts smaller batches on whole values. All nodes of a region need the same number.
@@ -382,6 +393,7 @@ impl Region {
             let first_arrival = work.next.arrival + 1;
             work.tx.first_arrival = Some(first_arrival);
             work.tx.spent.set(0);
+            work.index_work = 0;
             let outcome = work.apply(command.borrow())?;
             let due_at = work.tx.first_arrival.filter(|_| work.truncates());
             work.tx.prune(&work.next.stable, due_at)?;
@@ -458,6 +470,7 @@ impl<'a> Work<'a> {
             sweeps: tentative::Sweeps::Final,
             entry_bytes: 0,
             reply_bytes: 0,
+            index_work: 0,
         };
         work.tx.drops = Arc::clone(&region.catalog.dropped.drops);
         work.tx.bulk_deletes_min = region.bulk_deletes_min;
@@ -591,6 +604,7 @@ impl<'a> Work<'a> {
             Upkeep::Decide { now, proposal } => self.decide(*now, *proposal)?,
             Upkeep::ClearDropped => return self.clear_dropped(),
             Upkeep::ContinueDeletes => return self.continue_deletes(),
+            Upkeep::ContinueBacklog => return self.continue_backlog(),
             Upkeep::Index => return self.index(|_| false),
             Upkeep::Revisions { now } => return self.keep_revisions(*now),
             Upkeep::Declare { now, is_read_only } => self.declare(*now, *is_read_only),

@@ -21,7 +21,7 @@ const OVERHEAD_BYTES: usize = 128;
 /// The second values of an index on one field.
 const NO_SECONDS: &[Vec<u8>] = &[Vec::new()];
 
-/// What a key holds in an index. Its encoding is only for temporary records.
+/// What a key holds in an index. Its encoding is part of the stored format from level 10.
 #[derive(Clone, PartialEq, Message)]
 pub struct Held {
     #[prost(message, repeated, tag = "1")]
@@ -129,10 +129,22 @@ impl Held {
         self.seconds = seconds;
     }
 
-    /// Whether each first value has more than one row.
+    /// An upper bound of its rows that needs no parsing.
     #[must_use]
-    pub fn has_several_seconds(&self) -> bool {
-        self.seconds.len() > 1
+    pub fn rows_max(&self) -> usize {
+        let commas = |array: &[u8]| array.split(|byte| *byte == b',').count() - 1;
+        (self.versions.len() + self.arrays().map(commas).sum::<usize>()) * self.seconds().len()
+    }
+
+    /// The length of its arrays as text.
+    #[must_use]
+    pub fn array_bytes(&self) -> usize {
+        self.arrays().map(<[u8]>::len).sum()
+    }
+
+    fn arrays(&self) -> impl Iterator<Item = &[u8]> {
+        let arrays = self.versions.iter().filter(|one| one.value.is_empty());
+        arrays.map(|one| &one.json[..])
     }
 
     /// Whether a field that has constraints holds the value.
@@ -210,7 +222,12 @@ impl<'a> RowChanges<'a> {
 
     /// Each changed row, once.
     pub fn rows(&self) -> impl Iterator<Item = RowChange<'_>> {
-        self.firsts().flat_map(move |first| {
+        self.by_first_value().flatten()
+    }
+
+    /// The same for each first value of either state, in ascending order. Backlog records count these items.
+    pub fn by_first_value(&self) -> impl Iterator<Item = impl Iterator<Item = RowChange<'_>>> {
+        self.firsts().map(move |first| {
             let seconds = self.seconds.iter();
             seconds.filter_map(move |&(second, was_held, is_held)| {
                 let since: Option<Timestamp> = first.is.filter(|_| is_held);
@@ -221,19 +238,6 @@ impl<'a> RowChanges<'a> {
                 })
             })
         })
-    }
-
-    /// Whether the key gains rows, and then has more than `rows_max`.
-    #[must_use]
-    pub fn grows_beyond(&self, rows_max: usize) -> bool {
-        let (mut before, mut after) = (0_usize, 0_usize);
-        for first in self.firsts() {
-            before += usize::from(first.was.is_some());
-            after += usize::from(first.is.is_some());
-        }
-        before *= self.seconds.iter().filter(|(_, was, _)| *was).count();
-        after *= self.seconds.iter().filter(|(_, _, is)| *is).count();
-        after > before.max(rows_max)
     }
 
     /// The changed values of a field that has constraints, without null. Those that the key held come first.
@@ -365,8 +369,8 @@ mod tests {
             let mut dice = Dice::new(seed);
             let (before, mut rows) = siblings(&mut dice);
             let (after, expected) = siblings(&mut dice);
+            assert!(after.rows_max() >= expected.len(), "seed {seed}");
             let changes = RowChanges::between(&before, &after);
-            assert_eq!(changes.grows_beyond(4), expected.len() > rows.len().max(4));
             for change in changes.rows() {
                 let row: Vec<u8> = [change.first, change.second].concat();
                 let was: Option<Timestamp> = match change.since {

@@ -12,7 +12,7 @@ use atoll_core::intent::Action;
 use atoll_core::{Level, Value};
 use atoll_node::{Node, NodeConfig, Running, Surroundings, WriteError};
 use atoll_store::engine::{Direction, Family, MemoryEngine, Read as _};
-use atoll_store::records::deferred;
+use atoll_store::records::{backlog, deferred};
 use atoll_store::{Request, Written};
 use atoll_testkit::Port;
 
@@ -25,11 +25,19 @@ async fn start(
     at: SocketAddr,
     other: (&str, SocketAddr),
 ) -> (Running, Arc<MemoryEngine>) {
-    let (name, address) = other;
+    start_with(region, at, other, "").await
+}
+
+async fn start_with(
+    region: &str,
+    at: SocketAddr,
+    (name, address): (&str, SocketAddr),
+    more_collections: &str,
+) -> (Running, Arc<MemoryEngine>) {
     let text = format!(
         "store: {{name: shop, id: 00000000000000aa}}\nregion: {region}\nlisten: {at}\ndata: /nowhere\n\
          peers: [{{region: {name}, endpoint: \"http://{address}\"}}]\n\
-         topology: {{type: AllToAll, regions: [eu, us]}}\ncollections: [{{name: pages, type: Register}}, {{name: carts, type: Map}}]\n"
+         topology: {{type: AllToAll, regions: [eu, us]}}\ncollections: [{{name: pages, type: Register}}, {{name: carts, type: Map}}{more_collections}]\n"
     );
     let engine = Arc::new(MemoryEngine::new());
     let surroundings = Surroundings {
@@ -131,6 +139,49 @@ async fn a_deferred_delete_pauses_while_the_reserve_is_used_up() {
     disk.set_free_bytes(u64::MAX);
     until("the delete is finished", async || {
         !deferred::exist(&*disk).unwrap()
+    })
+    .await;
+    eu.stop().await;
+    us.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_index_backlog_leaves_a_part_of_the_reserve_to_deletes() {
+    let ports = [Port::take(), Port::take()];
+    let [at_eu, at_us] = ports.each_ref().map(|port| port.address);
+    let posts =
+        ", {name: posts, type: Document, fields: [{path: /tags, each: true, enforce: false}]}";
+    let (eu, disk) = start_with("eu", at_eu, ("us", at_us), posts).await;
+    let (us, _) = start_with("us", at_us, ("eu", at_eu), posts).await;
+    let node: &Node = eu.node();
+    until("the index exists at the newest level", async || {
+        node.catalog().level == Level::NEWEST && !node.catalog().indexes.is_empty()
+    })
+    .await;
+    disk.set_reserve_bytes(4 << 20);
+    disk.set_free_bytes(5 << 19);
+    until("the disk is full", async || {
+        node.raft().full_disk().is_some()
+    })
+    .await;
+    // As if it had been admitted just before.
+    let tags = Value::json(format!(r#"{{"tags": {:?}}}"#, vec![1; 200_000]));
+    let put = request("posts", "k", Action::Put(tags));
+    node.raft().proposer.write(put).await.unwrap();
+    until("the task reports the disk", async || {
+        let chores = node.status_with_chores().chores;
+        chores
+            .iter()
+            .any(|one| one.name == "finish-backlogs" && one.last_error.is_some())
+    })
+    .await;
+    assert!(backlog::exists(&*disk).unwrap());
+    let delete = request("pages", "k", Action::Delete);
+    node.write(delete).await.unwrap();
+
+    disk.set_free_bytes(7 << 19);
+    until("the backlog is empty", async || {
+        !backlog::exists(&*disk).unwrap()
     })
     .await;
     eu.stop().await;

@@ -119,6 +119,8 @@ pub enum Upkeep {
     ClearDropped,
     /// Takes the next step of a [deferred delete](crate::records::deferred).
     ContinueDeletes,
+    /// Takes the next step of an [index backlog](crate::records::backlog).
+    ContinueBacklog,
     /// Puts the right copies in place of slots that differed.
     Repair(Repair),
     /// A step of taking the state from an archive.
@@ -138,6 +140,7 @@ impl Upkeep {
             Upkeep::Revisions { .. } => Level::FIFTH,
             Upkeep::Drop { .. } | Upkeep::ClearDropped => Level::DROPS,
             Upkeep::ContinueDeletes => Level::BULK_DELETES,
+            Upkeep::ContinueBacklog => Level::INDEX_BACKLOG,
             Upkeep::Vote { .. } | Upkeep::Propose { .. } | Upkeep::Decide { .. } => Level::MAJORITY,
             Upkeep::Repair(repair) if repair.discounts.is_some() => Level::RETRIES,
             Upkeep::Expire { .. } | Upkeep::Repair(_) | Upkeep::Restore { .. } => Level::SEVENTH,
@@ -194,6 +197,7 @@ impl From<&Upkeep> for UpkeepPb {
             Upkeep::Drop { now, dropping } => (now.0, StepPb::Drop(dropping.into())),
             Upkeep::ClearDropped => (0, StepPb::ClearDropped(())),
             Upkeep::ContinueDeletes => (0, StepPb::ContinueDeletes(())),
+            Upkeep::ContinueBacklog => (0, StepPb::ContinueBacklog(())),
             Upkeep::Vote { now, term } => (
                 now.0,
                 StepPb::Vote(pb::Dot {
@@ -268,6 +272,7 @@ impl TryFrom<UpkeepPb> for Upkeep {
                 },
                 StepPb::ClearDropped(()) => Upkeep::ClearDropped,
                 StepPb::ContinueDeletes(()) => Upkeep::ContinueDeletes,
+                StepPb::ContinueBacklog(()) => Upkeep::ContinueBacklog,
                 StepPb::Vote(term) => Upkeep::Vote {
                     now,
                     term: Term {
@@ -304,7 +309,7 @@ pub(super) struct UpkeepPb {
     now: u64,
     #[prost(
         oneof = "StepPb",
-        tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20"
+        tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21"
     )]
     step: Option<StepPb>,
 }
@@ -350,6 +355,8 @@ enum StepPb {
     Decide(u64),
     #[prost(message, tag = "20")]
     ContinueDeletes(()),
+    #[prost(message, tag = "21")]
+    ContinueBacklog(()),
 }
 
 #[derive(Clone, PartialEq, Message)]

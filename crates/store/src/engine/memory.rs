@@ -64,7 +64,7 @@ impl MemoryEngine {
         self.write().free_bytes = free_bytes;
     }
 
-    /// Sets the reserve that a full disk reports. With the default of one byte, deletes are still accepted.
+    /// Sets the free space below which the disk is full. With the default of one byte, deletes are still accepted.
     pub fn set_reserve_bytes(&self, reserve_bytes: u64) {
         self.write().reserve_bytes = reserve_bytes;
     }
@@ -220,9 +220,9 @@ impl Engine for MemoryEngine {
     fn writable(&self) -> Result<(), EngineError> {
         let inner = self.read();
         match inner.free_bytes {
-            0 => Err(EngineError::DiskFull {
+            free_bytes if free_bytes < inner.reserve_bytes => Err(EngineError::DiskFull {
                 directory: PathBuf::from("memory"),
-                free_bytes: 0,
+                free_bytes,
                 reserve_bytes: inner.reserve_bytes,
             }),
             _ => Ok(()),

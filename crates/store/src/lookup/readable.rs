@@ -3,14 +3,13 @@
 //! A page cannot end at an unreadable row, because its token would reveal the row. A lookup that skips many such rows therefore
 //! alternates with this scan, and takes the result that is ready first. The caller's own data then bounds the cost.
 
-use std::collections::BTreeSet;
-
 use bytes::Bytes;
 
 use atoll_core::field::Field;
 use atoll_core::view::Lens;
 
 use super::Lookup;
+use super::derived::DerivedRows;
 use crate::engine::Read;
 use crate::error::StoreError;
 use crate::query::{PageBounds, Slots};
@@ -22,22 +21,18 @@ const STEP_BYTES: usize = 256 << 10;
 /// The first `count` rows from `start` on, among the Documents that were read so far.
 pub(super) struct ReadableRows<'a> {
     lookup: &'a Lookup,
-    start: Option<&'a [u8]>,
-    count: usize,
     unread_prefixes: &'a [String],
     next_key: Bytes,
-    rows: BTreeSet<Vec<u8>>,
+    rows: DerivedRows<'a>,
 }
 
 impl<'a> ReadableRows<'a> {
     pub(super) fn new(lookup: &'a Lookup, start: Option<&'a [u8]>, count: usize) -> Self {
         ReadableRows {
             lookup,
-            start,
-            count,
             unread_prefixes: lookup.under.as_deref().unwrap_or_default(),
             next_key: Bytes::new(),
-            rows: BTreeSet::new(),
+            rows: DerivedRows::new(lookup, start, count),
         }
     }
 
@@ -60,7 +55,7 @@ impl<'a> ReadableRows<'a> {
             let (keys, next) = Scan::new(&|_: &Slots| true, STEP_KEYS).page(read, lens, &bounds)?;
             for (key, slots) in keys {
                 for value in field.shown(lens, &slots) {
-                    self.add([value.as_slice(), key.as_bytes()].concat());
+                    self.rows.add([value.as_slice(), key.as_bytes()].concat());
                 }
             }
             match next {
@@ -68,35 +63,6 @@ impl<'a> ReadableRows<'a> {
                 None => self.unread_prefixes = later,
             }
         }
-        if !self.unread_prefixes.is_empty() {
-            return Ok(None);
-        }
-        let mut rows = Vec::from_iter(std::mem::take(&mut self.rows));
-        if self.lookup.reverse {
-            rows.reverse();
-        }
-        Ok(Some(rows))
-    }
-
-    fn add(&mut self, row: Vec<u8>) {
-        let (ranges, reverse) = (self.lookup.ranges.as_slice(), self.lookup.reverse);
-        let range = ranges.get(ranges.partition_point(|range| range.to <= row));
-        let is_ahead = self.start.is_none_or(|start| {
-            if reverse {
-                row.as_slice() <= start
-            } else {
-                row.as_slice() >= start
-            }
-        });
-        if is_ahead && range.is_some_and(|range| range.from <= row) {
-            self.rows.insert(row);
-        }
-        if self.rows.len() > self.count {
-            if reverse {
-                self.rows.pop_first();
-            } else {
-                self.rows.pop_last();
-            }
-        }
+        Ok(self.unread_prefixes.is_empty().then(|| self.rows.take()))
     }
 }

@@ -4,6 +4,7 @@
 //! - `v` · value · that of the second field, if there is one · key → since when the key holds the value (8)
 //! - `t` · time (8) · id (16) → the constraint (1) that a value breaks, and the value as JSON
 //! - `i` · id (16) → that time (8)
+//! - `b` · key → the key's record in the [backlog](super::backlog)
 //!
 //! A Mixed collection has one index, of the root, with [records of its own](atoll_core::types::mixed::index).
 

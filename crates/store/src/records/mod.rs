@@ -8,6 +8,7 @@
 pub(crate) mod agreement;
 pub mod applied;
 pub mod arrival;
+pub mod backlog;
 #[cfg(test)]
 pub(crate) mod checks;
 pub mod claims;

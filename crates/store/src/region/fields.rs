@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use atoll_core::constraint::{self, Constraint, UniqueField};
 use atoll_core::expand::Failure;
-use atoll_core::field::{self, Held, RowChanges, SIBLING_ROWS_MAX};
+use atoll_core::field::{self, Held, RowChanges};
 use atoll_core::intent::{Action, Intent};
 use atoll_core::intent::{Refusal, Rejection};
 use atoll_core::scalar::Scalar;
@@ -129,18 +129,15 @@ impl Work<'_> {
                 Before::Holder(before) => {
                     let after: Held = index.held(&self.tx, &one.key)?;
                     let before = self.tx.parked(before)?;
-                    let changes = RowChanges::between(&before, &after);
-                    if writer != Writer::Store
-                        && catalog.level >= Level::BOUNDED_SIBLING_ROWS
-                        && after.has_several_seconds()
-                        && changes.grows_beyond(SIBLING_ROWS_MAX)
-                    {
-                        return Ok(Some(too_many_rows(index, &one.key)));
-                    }
-                    for value in self.tx.move_rows(index, &one.key, &changes)? {
-                        for constraint in index.field.constraints() {
-                            let parked = self.tx.park(value.clone(), &mut used_bytes)?;
-                            changed.push((one, constraint, parked));
+                    if self.allows_backlog(index) {
+                        self.move_or_defer_rows(index, &one.key, &before, &after)?;
+                    } else {
+                        let changes = RowChanges::between(&before, &after);
+                        for value in self.tx.move_rows(index, &one.key, &changes)? {
+                            for constraint in index.field.constraints() {
+                                let parked = self.tx.park(value.clone(), &mut used_bytes)?;
+                                changed.push((one, constraint, parked));
+                            }
                         }
                     }
                     self.tx.release_memory()?;
@@ -188,6 +185,9 @@ impl Work<'_> {
     pub(super) fn build_field(&mut self, index: &Index, at: &SlotName) -> Result<(), StoreError> {
         if at.path != index.field.path {
             return Ok(());
+        }
+        if self.allows_backlog(index) {
+            return self.build_or_defer_rows(index, &at.key);
         }
         let (before, after) = (Held::default(), index.held(&self.tx, &at.key)?);
         let changes = RowChanges::between(&before, &after);
@@ -384,14 +384,4 @@ impl Work<'_> {
             Err(Rejection::InvalidValue(problem).into())
         })
     }
-}
-
-fn too_many_rows(index: &Index, key: &Key) -> Rejection {
-    let (key, field) = (key.as_str(), index.field.path.pointer());
-    let then: Option<String> = index.field.then.as_ref().map(Path::pointer);
-    let then: String = then.unwrap_or_default();
-    Rejection::TooLarge(format!(
-        "key {key:?} would have more than {SIBLING_ROWS_MAX} entries in the index of {field}, because each value is \
-         indexed with each concurrent version of {then}; read the key, and write both fields with the context of that read"
-    ))
 }

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use atoll_core::CollectionName;
+use atoll_core::extent::COMMAND_WORK_MAX;
 use atoll_core::state::WriteState as _;
+use atoll_core::{CollectionName, Level};
 
 use super::{Outcome, Work};
 use crate::engine::Family;
@@ -62,14 +63,7 @@ impl Work<'_> {
             .count();
         for index in &mut indexes {
             if let Some(building) = index.building.take() {
-                index.building = self.build(
-                    index,
-                    building,
-                    Size {
-                        records: STEP.records.div_ceil(shares),
-                        bytes: STEP.bytes / shares,
-                    },
-                )?;
+                index.building = self.build(index, building, shares)?;
             }
         }
         Arc::make_mut(&mut self.catalog).indexes = indexes;
@@ -95,8 +89,13 @@ impl Work<'_> {
         &mut self,
         index: &Index,
         mut building: Building,
-        size: Size,
+        shares: usize,
     ) -> Result<Option<Building>, StoreError> {
+        let size = Size {
+            records: STEP.records.div_ceil(shares),
+            bytes: STEP.bytes / shares,
+        };
+        let spent_max: usize = self.tx.spent.get() + COMMAND_WORK_MAX / shares;
         let prefix = slot_key::collection_prefix(&index.collection);
         let part = Part::read(
             self.read,
@@ -106,6 +105,10 @@ impl Work<'_> {
             size,
         )?;
         for (slot, _) in &part.pairs {
+            if self.tx.spent.get() > spent_max && self.catalog.level >= Level::INDEX_BACKLOG {
+                building.next = slot.clone();
+                return Ok(Some(building));
+            }
             let at = slot_key::decode(slot)?;
             building.keys += u64::from(at.path.is_root());
             self.build_index(index, &at)?;

@@ -2,7 +2,7 @@
 
 use atoll_core::constraint::{self, Constraint};
 use atoll_core::extent::WRITE_WORK;
-use atoll_core::field::RowChanges;
+use atoll_core::field::{RowChange, RowChanges};
 use atoll_core::scalar::Scalar;
 use atoll_core::state::{ConflictId, ReadState, SlotName, WriteState as _};
 use atoll_core::{Key, Path, Slot, Timestamp};
@@ -32,17 +32,27 @@ impl Transaction<'_> {
         key: &Key,
         changes: &RowChanges<'_>,
     ) -> Result<Vec<Scalar>, StoreError> {
-        for change in changes.rows() {
-            let row: Vec<u8> = index.row_of_pair(change.first, change.second, key.as_bytes());
-            self.spend(WRITE_WORK + row.len());
-            self.set_record(row, change.since.map(|time| time.0.to_be_bytes().to_vec()));
-            self.release_memory()?;
-        }
+        self.write_rows(index, key, changes.rows())?;
         Ok(if index.field.constraints().next().is_some() {
             changes.constrained()
         } else {
             Vec::new()
         })
+    }
+
+    pub(crate) fn write_rows<'r>(
+        &mut self,
+        index: &Index,
+        key: &Key,
+        changes: impl Iterator<Item = RowChange<'r>>,
+    ) -> Result<(), StoreError> {
+        for change in changes {
+            let row: Vec<u8> = index.row_of_pair(change.first, change.second, key.as_bytes());
+            self.spend(WRITE_WORK + row.len());
+            self.set_record(row, change.since.map(|time| time.0.to_be_bytes().to_vec()));
+            self.release_memory()?;
+        }
+        Ok(())
     }
 
     /// The first keys that hold a value, ordered by since when.

@@ -65,3 +65,22 @@ async fn a_field_that_is_declared_later_finds_old_and_new_documents() {
     assert_eq!(store.atoll("find items /size/kg --count"), "5003\n");
     assert!(store.atoll("find items size/kg -0.5").contains("k9"));
 }
+
+#[tokio::test]
+async fn lookups_see_a_batch_whose_index_rows_move_in_the_background() {
+    let fields = "type: Document, fields: [{path: /tags, each: true, then: /n}]";
+    let store = Store::start(&manifest(&[("items", fields)])).await;
+    let tags = Vec::from_iter(0..1000);
+    for n in 0..2 {
+        let items = (0..130).map(|key| (format!("k{key}"), json!({"tags": tags, "n": n})));
+        store.fill("eu", "items", items).await;
+        store.play("settle").await;
+        for region in ["eu", "ap"] {
+            let query = "items/keys?field=/tags&equals=999&count=true";
+            for (bounds, count) in [(format!("from={n}"), 130), (format!("to={}", n - 1), 0)] {
+                let page = store.ok(&format!("{region} GET {query}&{bounds}")).await;
+                assert_eq!(page["count"], count, "{region} {bounds}");
+            }
+        }
+    }
+}

@@ -122,6 +122,12 @@ impl Seat {
     }
 
     /// Until it restarts.
+    pub(crate) fn set_immediate_index_work_max(&mut self, work: usize) {
+        let region = self.region.as_mut().unwrap();
+        region.set_immediate_index_work_max(work);
+    }
+
+    /// Until it restarts.
     pub(crate) fn set_inline_history_max(&mut self, bytes: usize) {
         self.region.as_mut().unwrap().set_inline_history_max(bytes);
     }

@@ -5,7 +5,7 @@ use std::ops::Range;
 use bytes::Bytes;
 
 use atoll_core::field::Field;
-use atoll_core::intent::{Action, Intent, Rejection};
+use atoll_core::intent::{Action, Intent};
 use atoll_core::{DataType, Level, Path, Policy, UpdateDelete, VersionVector};
 use atoll_store::engine::Family;
 use atoll_store::{Command, Outcome, Upkeep};
@@ -16,7 +16,7 @@ use super::large::{check_replay, regions_with};
 use super::regions::Regions;
 
 /// Builds the index `{path: /tags, each: true, then: /n, enforce: false}`.
-fn add_index(regions: &mut Regions, place: usize) {
+pub(super) fn add_index(regions: &mut Regions, place: usize) {
     let mut indexed = spec(
         "d",
         DataType::Document,
@@ -33,7 +33,7 @@ fn add_index(regions: &mut Regions, place: usize) {
     regions.upkeep(place, &Upkeep::Index);
 }
 
-fn document(tags: Range<usize>, n: usize) -> String {
+pub(super) fn document(tags: Range<usize>, n: usize) -> String {
     format!(r#"{{"tags": {:?}, "n": {n}}}"#, Vec::from_iter(tags))
 }
 
@@ -41,7 +41,7 @@ fn patch_with(context: &VersionVector, text: &str) -> [Intent; 1] {
     [having_seen(context.clone(), intent("d", "k", patch(text)))]
 }
 
-fn rows(seat: &Seat) -> Vec<(Family, Bytes, Bytes)> {
+pub(super) fn rows(seat: &Seat) -> Vec<(Family, Bytes, Bytes)> {
     let mut records = seat.everything();
     records.retain(|(family, key, _)| *family == Family::Meta && key.starts_with(b"field/"));
     records
@@ -65,33 +65,6 @@ fn the_rows_of_siblings_equal_those_of_a_build_with_any_memory() {
     regions.write(0, 3, &[intent("d", "k", Action::Delete)]);
     assert!(rows(&regions.seats[0]).is_empty());
     check_replay(&regions, Kind::Memory, 4 << 10);
-}
-
-#[test]
-fn only_the_origin_limits_the_rows_of_siblings_and_only_from_level_ten() {
-    for level in [Level::NINTH, Level::BOUNDED_SIBLING_ROWS] {
-        let mut regions = regions_with(2, level, UpdateDelete::UpdateWins);
-        add_index(&mut regions, 0);
-        regions.write(0, 1, &[intent("d", "k", put(&document(0..26_000, 0)))]);
-        regions.settle();
-        let old: VersionVector = regions.applied(0).clone();
-        regions.write(0, 2, &patch_with(&old, r#"{"n": 1}"#));
-        regions.write(0, 3, &patch_with(&old, r#"{"n": 2}"#));
-        let written = regions.seats[0].write(4, &patch_with(&old, r#"{"n": 3}"#));
-        if level == Level::NINTH {
-            assert!(written.is_ok());
-            continue;
-        }
-        assert!(matches!(written, Err(Rejection::TooLarge(_))));
-
-        regions.write(1, 5, &patch_with(&old, r#"{"n": 4}"#));
-        regions.settle();
-        assert_eq!(rows(&regions.seats[0]).len(), 4 * 26_000);
-        // This write changes rows of a key that is over the limit, but adds none.
-        let tags: String = format!(r#"{{"tags": {:?}}}"#, Vec::from_iter(0..25_500_usize));
-        regions.write(0, 6, &[intent("d", "k", patch(&tags))]);
-        assert_eq!(rows(&regions.seats[0]).len(), 4 * 25_500);
-    }
 }
 
 #[test]

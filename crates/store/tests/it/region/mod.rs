@@ -34,6 +34,7 @@ mod grown_reads;
 mod history;
 mod hot_key;
 mod idempotency;
+mod index_backlog;
 mod index_rows;
 mod inline_history;
 mod large;

@@ -1,0 +1,361 @@
+//! Index rows that move in the background, and lookups over long arrays.
+
+use std::ops::Bound;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use bytes::Bytes;
+
+use atoll_core::intent::{Action, Intent, Precondition};
+use atoll_core::scalar::Scalar;
+use atoll_core::selector::IndexRanges;
+use atoll_core::{Key, Level, UpdateDelete};
+use atoll_dice::Dice;
+use atoll_store::engine::{Direction, EngineError, Family, Read, Visit};
+use atoll_store::lookup::Lookup;
+use atoll_store::query::Slots;
+use atoll_store::records::backlog;
+use atoll_store::scan::Scan;
+use atoll_store::{Command, Upkeep};
+
+use super::commands::{at, configure, having_seen, intent, name, patch, provided, put, request};
+use super::engines::{Kind, Seat, identity};
+use super::index_rows::{add_index, document, rows};
+use super::large::{check_replay, regions_with};
+use super::regions::Regions;
+
+fn indexed(count: usize, level: Level) -> Regions {
+    let mut regions = regions_with(count, level, UpdateDelete::UpdateWins);
+    (0..count).for_each(|place| add_index(&mut regions, place));
+    regions
+}
+
+fn each_key(count: usize, action: &Action) -> Vec<Intent> {
+    Vec::from_iter((0..count).map(|n| intent("d", &format!("k{n:03}"), action.clone())))
+}
+
+fn has_backlog(seat: &Seat) -> bool {
+    backlog::exists(&**seat.engine()).unwrap()
+}
+
+/// The keys of each page. With `filtered`, a page fetches rows several times.
+fn pages(seat: &Seat, read: &dyn Read, mut lookup: Lookup, filtered: bool) -> Vec<Vec<Key>> {
+    let catalog = seat.region().catalog();
+    let lens = catalog.lens(&name("d")).unwrap();
+    let index = catalog.indexes.iter().find(|it| it.collection == name("d"));
+    let (index, mut pages) = (index.unwrap(), Vec::new());
+    for _ in 0..10_000 {
+        let has_n = |slots: &Slots| slots.len() > 2;
+        let page = if filtered {
+            lookup.scan(read, &lens, index, &Scan::new(&has_n, 7))
+        } else {
+            lookup.read(read, &lens, index)
+        };
+        let page = page.unwrap();
+        pages.push(Vec::from_iter(page.keys.into_iter().map(|(key, _)| key)));
+        lookup.start = page.next;
+        if lookup.start.is_none() {
+            return pages;
+        }
+    }
+    panic!("the lookup does not end");
+}
+
+fn tag(number: usize) -> IndexRanges {
+    IndexRanges::equal(&Scalar::new(number.into()).unwrap())
+}
+
+#[test]
+fn no_command_moves_many_rows_of_a_batch() {
+    let mut regions = indexed(1, Level::INDEX_BACKLOG);
+    regions.write(0, 1, &each_key(120, &put(&document(0..1000, 0))));
+    regions.upkeep(0, &Upkeep::ContinueBacklog);
+    let before = rows(&regions.seats[0]);
+    assert_eq!(before.len(), 120_000);
+
+    regions.write(0, 2, &each_key(120, &patch(r#"{"n": 1}"#)));
+    let seat = &regions.seats[0];
+    let mut unchanged = rows(seat);
+    unchanged.retain(|row| before.binary_search_by_key(&&row.1, |it| &it.1).is_ok());
+    assert!(unchanged.len() > 60_000);
+    assert!(backlog::exists_in(&**seat.engine(), &name("d")).unwrap());
+    assert!(!backlog::exists_in(&**seat.engine(), &name("m")).unwrap());
+    // No outdated row shortens a page.
+    let lookup = Lookup {
+        ranges: tag(999),
+        limit: 120,
+        ..Lookup::default()
+    };
+    let found = pages(seat, &**seat.engine(), lookup, false);
+    assert_eq!(Vec::from_iter(found.iter().map(Vec::len)), [120]);
+    let all = Lookup {
+        limit: 50_000,
+        ..Lookup::default()
+    };
+    assert_eq!(
+        pages(seat, &**seat.engine(), all, false).concat().len(),
+        120_000
+    );
+
+    assert!(regions.upkeep(0, &Upkeep::ContinueBacklog) >= 4);
+    assert!(!has_backlog(&regions.seats[0]));
+    assert_eq!(rows(&regions.seats[0]).len(), 120_000);
+    check_replay(&regions, Kind::Memory, 4 << 20);
+}
+
+#[test]
+fn very_many_outdated_rows_only_shorten_a_page() {
+    let mut regions = indexed(1, Level::INDEX_BACKLOG);
+    regions.write(0, 1, &each_key(301, &put(&document(0..1000, 0))));
+    regions.upkeep(0, &Upkeep::ContinueBacklog);
+    regions.seats[0].set_immediate_index_work_max(0);
+    let mut intents = each_key(300, &Action::Delete);
+    intents.push(intent("d", "k300", patch(r#"{"tags": [0, 840, 5000]}"#)));
+    regions.write(0, 2, &intents);
+    let seat = &regions.seats[0];
+    let lookup = Lookup {
+        limit: 10_000,
+        bytes_max: Some(usize::MAX),
+        ..Lookup::default()
+    };
+    let found = pages(seat, &**seat.engine(), lookup, false);
+    assert_eq!((found.len(), found.concat().len()), (2, 3));
+}
+
+#[test]
+fn patches_of_one_very_long_array_share_a_record() {
+    let mut regions = indexed(1, Level::INDEX_BACKLOG);
+    regions.write(0, 1, &each_key(1, &put(&document(0..140_000, 0))));
+    for n in 1..20 {
+        regions.write(0, 2, &each_key(1, &patch(&format!(r#"{{"n": {n}}}"#))));
+    }
+    assert_eq!(rows(&regions.seats[0]).len(), 1);
+    regions.upkeep(0, &Upkeep::ContinueBacklog);
+    assert_eq!(rows(&regions.seats[0]).len(), 140_000);
+}
+
+#[test]
+fn no_step_moves_many_rows_of_concurrent_versions() {
+    let mut regions = indexed(2, Level::INDEX_BACKLOG);
+    regions.write(0, 1, &each_key(1, &put(&document(0..1, 0))));
+    regions.settle();
+    let old = regions.applied(0).clone();
+    regions.write(0, 2, &each_key(1, &patch(&document(0..10_000, 0))));
+    for n in 1..20 {
+        let change = intent("d", "k000", patch(&format!(r#"{{"n": {n}}}"#)));
+        regions.write(1, 3, &[having_seen(old.clone(), change)]);
+    }
+    regions.settle();
+    for place in 0..2 {
+        let mut count = rows(&regions.seats[place]).len();
+        assert!(count < 130_000);
+        while has_backlog(&regions.seats[place]) {
+            regions.apply(place, Command::Upkeep(Upkeep::ContinueBacklog));
+            let before = std::mem::replace(&mut count, rows(&regions.seats[place]).len());
+            assert!((1..70_000).contains(&(count - before)));
+        }
+        // Null is a further value of `n`.
+        assert_eq!(count, 21 * 10_000);
+    }
+}
+
+#[test]
+fn a_build_takes_a_step_for_each_few_long_arrays() {
+    for (level, steps) in [(Level::NINTH, 1..=1), (Level::INDEX_BACKLOG, 3..=9)] {
+        let mut regions = regions_with(1, level, UpdateDelete::UpdateWins);
+        regions.write(0, 1, &each_key(100, &put(&document(0..1000, 0))));
+        let before = regions.commands[0].len();
+        add_index(&mut regions, 0);
+        assert!(steps.contains(&(regions.commands[0].len() - before - 1)));
+        assert_eq!(rows(&regions.seats[0]).len(), 100_000);
+    }
+}
+
+#[test]
+fn a_backlog_starts_at_level_ten_and_has_a_fixed_format() {
+    for level in [Level::NINTH, Level::INDEX_BACKLOG] {
+        let mut regions = indexed(1, level);
+        regions.write(0, 1, &each_key(2, &put(&document(7..8, 0))));
+        regions.seats[0].set_immediate_index_work_max(0);
+        regions.write(0, 2, &each_key(2, &Action::Delete));
+        let mut records = regions.seats[0].everything();
+        records.retain(|(_, key, _)| key.starts_with(b"backlog/") || key.ends_with(b"bk000"));
+        let text = |bytes: &Bytes| bytes.escape_ascii().to_string();
+        let records = Vec::from_iter(records.iter().map(|it| [text(&it.1), text(&it.2)]));
+        let index = r"field/d\x00tags\x00\xff\x01\x00\xff\x00\xffn\x00\xff\x01\x00\x01";
+        let pending = concat!(
+            r"\x01\n\'\n\x0e\t\x00\x00\x01ps1\x8f\x01\x1a\x03[7]\x12\x15\x04\x80",
+            r"\x00\xff\x00\xff\x00\xff\x00\xff\x00\xff\x00\xff\x00\xff\x80\x00\xff\x00\x01",
+        );
+        let mut expected = vec![
+            [format!("backlog/{index}"), String::new()],
+            [format!("{index}bk000"), pending.to_owned()],
+        ];
+        expected.retain(|_| level == Level::INDEX_BACKLOG);
+        assert_eq!(records, expected);
+    }
+}
+
+/// The second region gets the same entries, and never has a backlog.
+#[test]
+fn a_backlog_changes_no_lookup_and_leaves_the_same_rows() {
+    let mut compared = 0;
+    for seed in 0..150 {
+        let mut dice = Dice::new(seed);
+        let mut regions = indexed(2, Level::INDEX_BACKLOG);
+        let work_max = [0, 2500, 6000][dice.index(3)];
+        regions.seats[0].set_immediate_index_work_max(work_max);
+        let old = regions.applied(0).clone();
+        for ms in 1..25 {
+            let mut intents = Vec::from_iter((0..=dice.index(6)).map(|_| change(&mut dice)));
+            match dice.index(12) {
+                0 => intents[0] = having_seen(old.clone(), intents[0].clone()),
+                1 => {
+                    let missing = intent("d", "missing", Action::Delete);
+                    intents.push(provided(Precondition::Present, missing));
+                }
+                2 => rebuild(&mut regions, &mut dice),
+                3..8 => drop(regions.apply(0, Command::Upkeep(Upkeep::ContinueBacklog))),
+                _ => {}
+            }
+            let (now, requests) = (at(ms), vec![request(&intents)]);
+            regions.apply(dice.index(2), Command::Write { now, requests });
+            if dice.index(2) == 0 && !regions.seats[0].region().catalog().needs_indexing() {
+                regions.settle();
+                compared += usize::from(has_backlog(&regions.seats[0]));
+                compare_lookups(&regions, &mut dice, seed);
+            }
+        }
+        regions.settle();
+        let mut replica = Seat::new(Kind::Memory, &identity(0));
+        replica.set_memory(4 << 10);
+        replica.set_immediate_index_work_max(work_max);
+        for group in regions.commands[0].chunk_by(|a, b| !a.stands_alone() && !b.stands_alone()) {
+            replica.apply(group);
+        }
+        assert!(replica.state() == regions.seats[0].state(), "seed {seed}");
+        assert!(rows(&replica) == rows(&regions.seats[0]), "seed {seed}");
+        regions.upkeep(0, &Upkeep::Index);
+        regions.upkeep(0, &Upkeep::ContinueBacklog);
+        assert!(!has_backlog(&regions.seats[0]), "seed {seed}");
+        assert!(
+            rows(&regions.seats[0]) == rows(&regions.seats[1]),
+            "seed {seed}"
+        );
+    }
+    assert!(compared > 500);
+}
+
+fn change(dice: &mut Dice) -> Intent {
+    let key = format!("{}{}", ["a", "b"][dice.index(2)], dice.index(4));
+    let (first, n) = (dice.index(4), dice.index(3));
+    let tags = first..first + dice.index(4);
+    let action = match dice.index(5) {
+        0 => Action::Delete,
+        1 => patch(&format!(r#"{{"n": {n}}}"#)),
+        2 => put(&format!(r#"{{"tags": {:?}}}"#, Vec::from_iter(tags))),
+        _ => put(&document(tags, n)),
+    };
+    intent("d", &key, action)
+}
+
+/// Removes the first region's index, and starts to build it again.
+fn rebuild(regions: &mut Regions, dice: &mut Dice) {
+    let indexed = regions.seats[0].region().catalog().collections[&name("d")].clone();
+    let mut plain = indexed.clone();
+    plain.rules.fields.clear();
+    regions.apply(0, configure(vec![plain]));
+    if dice.index(2) == 0 {
+        regions.upkeep(0, &Upkeep::Index);
+        regions.upkeep(0, &Upkeep::ContinueBacklog);
+        assert!(!has_backlog(&regions.seats[0]));
+    }
+    regions.apply(0, configure(vec![indexed]));
+}
+
+fn compare_lookups(regions: &Regions, dice: &mut Dice, seed: u64) {
+    let filtered = dice.index(3) == 0;
+    let lookup = Lookup {
+        ranges: [IndexRanges::default(), tag(dice.index(6))][dice.index(2)].clone(),
+        reverse: dice.index(2) == 0,
+        limit: 1 + dice.index(9),
+        bytes_max: (filtered || dice.index(2) == 0).then_some(1 << 20),
+        under: (dice.index(3) == 0).then(|| vec!["b".to_owned()]),
+        ..Lookup::default()
+    };
+    let [with, without] = [&regions.seats[0], &regions.seats[1]]
+        .map(|seat| pages(seat, &**seat.engine(), lookup.clone(), filtered).concat());
+    assert_eq!(with, without, "seed {seed}: {lookup:?}");
+}
+
+#[test]
+fn a_build_completes_the_rows_of_keys_that_are_in_the_backlog() {
+    let mut regions = regions_with(2, Level::INDEX_BACKLOG, UpdateDelete::UpdateWins);
+    // The first step of the build does not get past this key.
+    let fields = Vec::from_iter((0..5000).map(|n| format!(r#""f{n}": 1"#))).join(",");
+    regions.write(0, 1, &[intent("d", "a", put(&format!("{{{fields}}}")))]);
+    let old = regions.applied(0).clone();
+    regions.write(0, 1, &each_key(9, &put(&document(0..4, 0))));
+    regions.settle();
+    add_index(&mut regions, 1);
+    let indexed = regions.seats[1].region().catalog().collections[&name("d")].clone();
+    regions.apply(0, configure(vec![indexed]));
+    assert!(regions.seats[0].region().catalog().needs_indexing());
+    // Siblings, so that the rows from before the index stay.
+    let add_tags = |count: usize, text: &str| {
+        let intents = each_key(count, &patch(&format!(r#"{{"tags": {text}}}"#)));
+        Vec::from_iter(intents.into_iter().map(|one| having_seen(old.clone(), one)))
+    };
+    regions.write(0, 2, &add_tags(9, "[1, 2, 5]"));
+    regions.seats[0].set_immediate_index_work_max(0);
+    regions.write(0, 3, &add_tags(6, "[2, 6]"));
+    regions.apply(0, Command::Upkeep(Upkeep::ContinueBacklog));
+    regions.upkeep(0, &Upkeep::Index);
+    regions.write(
+        0,
+        4,
+        &[
+            intent("d", "k001", Action::Delete),
+            intent("d", "k008", Action::Delete),
+        ],
+    );
+    regions.settle();
+    regions.upkeep(0, &Upkeep::ContinueBacklog);
+    assert!(rows(&regions.seats[0]) == rows(&regions.seats[1]));
+}
+
+#[test]
+fn a_page_reads_a_long_array_once() {
+    let mut regions = indexed(1, Level::NEWEST);
+    regions.write(0, 1, &each_key(2, &put(&document(0..5000, 0))));
+    let seat = &regions.seats[0];
+    let read = Counting(&**seat.engine(), AtomicUsize::new(0));
+    let lookup = Lookup {
+        limit: 10_000,
+        ..Lookup::default()
+    };
+    let found = pages(seat, &read, lookup, false).concat();
+    let names = Vec::from_iter(found.iter().map(Key::as_str));
+    assert!(names == ["k000", "k001"].repeat(5000));
+    assert!(read.1.into_inner() < 20);
+}
+
+/// Counts point reads.
+struct Counting<'a>(&'a dyn Read, AtomicUsize);
+
+impl Read for Counting<'_> {
+    fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
+        self.1.fetch_add(1, Ordering::Relaxed);
+        self.0.get(family, key)
+    }
+
+    fn scan(
+        &self,
+        family: Family,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        direction: Direction,
+        visit: &mut Visit<'_>,
+    ) -> Result<(), EngineError> {
+        self.0.scan(family, from, to, direction, visit)
+    }
+}
