@@ -99,17 +99,19 @@ impl Lookup {
         let start: Option<&[u8]> = self.start.as_deref();
         let mut rows = self.rows(read, lens, index, &backlog, start, self.limit + 1)?;
         let next: Option<Vec<u8>> = rows.drain(self.limit.min(rows.len())..).next();
-        read.keep_memory(rows.iter().map(|row| 2 * row_bytes(row)).sum())?;
-        let mut by_key = Vec::<(Key, &[u8], usize)>::with_capacity(rows.len());
+        drop(backlog);
+        read.keep_memory(rows.iter().map(|row| row_bytes(row)).sum())?;
+        let mut by_key = Vec::<(&[u8], &[u8], usize)>::with_capacity(rows.len());
         for (position, row) in rows.iter().enumerate() {
-            let (value, key) = index::decode_row(index, row)?;
-            by_key.push((key, value, position));
+            let (value, _) = index::decode_row(index, row)?;
+            by_key.push((&row[value.len()..], value, position));
         }
         by_key.sort_unstable();
         let mut found: Vec<Option<Key>> = vec![None; rows.len()];
         for own in by_key.chunk_by(|a, b| a.0 == b.0) {
-            let (key, mut missing) = (&own[0].0, own.len());
-            let slots: Slots = self.field_slots(read, index, key)?;
+            let (key, mut missing) = (index::decode_key(own[0].0)?, own.len());
+            read.keep_memory(row_bytes(key.as_bytes()))?;
+            let slots: Slots = self.field_slots(read, index, &key)?;
             for shown in index.field.shown(lens, &slots) {
                 if let Ok(at) = own.binary_search_by(|(_, value, _)| (*value).cmp(&shown[..])) {
                     missing -= usize::from(found[own[at].2].replace(key.clone()).is_none());
