@@ -13,7 +13,7 @@ use atoll_core::{DataType, Key, expiry};
 
 use self::backlog::Backlog;
 use self::readable::ReadableRows;
-use crate::engine::{Direction, Family, Read, flow};
+use crate::engine::{Direction, EngineError, Family, Read, flow};
 use crate::error::StoreError;
 use crate::query::{self, Slots};
 use crate::records::index::{self, Index};
@@ -54,9 +54,10 @@ pub struct Matches {
     pub next: Option<Vec<u8>>,
 }
 
-/// About the memory of a row in a list or tree.
+/// The memory of a row, with the allocator's rounding and the row's place in lists or trees. It is reserved before the row is
+/// copied, because the rows of one page can take over 100 MB.
 fn row_bytes(row: &[u8]) -> usize {
-    row.len() + 64
+    row.len() + row.len() / 4 + 128
 }
 
 /// A filter can skip the key that was too large, and a later one can be larger.
@@ -100,7 +101,6 @@ impl Lookup {
         let mut rows = self.rows(read, lens, index, &backlog, start, self.limit + 1)?;
         let next: Option<Vec<u8>> = rows.drain(self.limit.min(rows.len())..).next();
         drop(backlog);
-        read.keep_memory(rows.iter().map(|row| row_bytes(row)).sum())?;
         let mut by_key = Vec::<(&[u8], &[u8], usize)>::with_capacity(rows.len());
         for (position, row) in rows.iter().enumerate() {
             let (value, _) = index::decode_row(index, row)?;
@@ -222,6 +222,7 @@ impl Lookup {
         loop {
             let mut skipped: usize = 0;
             let mut stopped_at = None::<Vec<u8>>;
+            let mut reserved: Result<(), EngineError> = Ok(());
             self.visit_rows(read, index, ranges, from.as_deref(), &mut |row: &[u8]| {
                 let earlier: usize = derived.partition_point(|it| self.order(it, row).is_lt());
                 if rows.len() + earlier >= count {
@@ -231,10 +232,12 @@ impl Lookup {
                     skipped += 1;
                     stopped_at = (skipped == SKIPPED_ROWS).then(|| row.to_vec());
                 } else {
+                    reserved = read.keep_memory(row_bytes(row));
                     rows.push(row.to_vec());
                 }
-                rows.len() < count && stopped_at.is_none()
+                rows.len() < count && stopped_at.is_none() && reserved.is_ok()
             })?;
+            reserved?;
             from = stopped_at;
             if from.is_none() {
                 break;
@@ -245,7 +248,10 @@ impl Lookup {
                 return Ok(rows);
             }
         }
-        rows.extend(derived.iter().take(count).cloned());
+        for row in derived.iter().take(count) {
+            read.keep_memory(row_bytes(row))?;
+            rows.push(row.clone());
+        }
         rows.sort_by(|a, b| self.order(a, b));
         rows.truncate(count);
         Ok(rows)

@@ -52,7 +52,6 @@ impl Backlog {
         let prefix = Bytes::from(backlog::prefix(index));
         let mut derived = DerivedRows::new(lookup, lookup.start.as_deref(), count);
         let (mut keys, mut next) = (BTreeSet::<u128>::new(), Some(prefix.clone()));
-        let mut kept_bytes: usize = 0;
         while let Some(from) = next {
             let part = Part::read(read, Family::Meta, &from, &index::end_of(&prefix), PART)?;
             for (name, _) in &part.pairs {
@@ -62,12 +61,10 @@ impl Backlog {
                 }
                 let slots = lookup.field_slots(read, index, &key)?;
                 for value in index.field.shown(lens, &slots) {
-                    derived.add([value.as_slice(), key.as_bytes()].concat());
+                    derived.add(read, [value.as_slice(), key.as_bytes()].concat())?;
                 }
                 keys.insert(XxHash3_128::oneshot(key.as_bytes()));
-                let bytes: usize = derived.memory_bytes() + keys.len() * KEY_BYTES;
-                read.keep_memory(bytes.saturating_sub(kept_bytes))?;
-                kept_bytes = kept_bytes.max(bytes);
+                read.keep_memory(KEY_BYTES)?;
             }
             next = part.next;
         }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::Lookup;
+use crate::engine::{EngineError, Read};
 
 /// The first `count` rows from `start` on, among those that were added.
 pub(super) struct DerivedRows<'a> {
@@ -11,6 +12,7 @@ pub(super) struct DerivedRows<'a> {
     count: usize,
     rows: BTreeSet<Vec<u8>>,
     bytes: usize,
+    reserved_bytes: usize,
 }
 
 impl<'a> DerivedRows<'a> {
@@ -21,11 +23,12 @@ impl<'a> DerivedRows<'a> {
             count,
             rows: BTreeSet::new(),
             bytes: 0,
+            reserved_bytes: 0,
         }
     }
 
     /// Ignores a row outside the lookup's ranges.
-    pub(super) fn add(&mut self, row: Vec<u8>) {
+    pub(super) fn add(&mut self, read: &dyn Read, row: Vec<u8>) -> Result<(), EngineError> {
         let ranges = self.lookup.ranges.as_slice();
         let range = ranges.get(ranges.partition_point(|range| range.to <= row));
         let is_ahead: bool = self
@@ -43,10 +46,11 @@ impl<'a> DerivedRows<'a> {
             };
             self.bytes -= last.as_deref().map_or(0, super::row_bytes);
         }
-    }
-
-    pub(super) fn memory_bytes(&self) -> usize {
-        self.bytes
+        if self.bytes > self.reserved_bytes {
+            read.keep_memory(self.bytes - self.reserved_bytes)?;
+            self.reserved_bytes = self.bytes;
+        }
+        Ok(())
     }
 
     /// In the lookup's order.

@@ -55,7 +55,8 @@ impl<'a> ReadableRows<'a> {
             let (keys, next) = Scan::new(&|_: &Slots| true, STEP_KEYS).page(read, lens, &bounds)?;
             for (key, slots) in keys {
                 for value in field.shown(lens, &slots) {
-                    self.rows.add([value.as_slice(), key.as_bytes()].concat());
+                    self.rows
+                        .add(read, [value.as_slice(), key.as_bytes()].concat())?;
                 }
             }
             match next {

@@ -328,7 +328,7 @@ fn a_page_reads_a_long_array_once() {
     let mut regions = indexed(1, Level::NEWEST);
     regions.write(0, 1, &each_key(2, &put(&document(0..5000, 0))));
     let seat = &regions.seats[0];
-    let read = Counting(&**seat.engine(), AtomicUsize::new(0));
+    let read = Counting::new(&**seat.engine());
     let lookup = Lookup {
         limit: 10_000,
         ..Lookup::default()
@@ -336,16 +336,59 @@ fn a_page_reads_a_long_array_once() {
     let found = pages(seat, &read, lookup, false).concat();
     let names = Vec::from_iter(found.iter().map(Key::as_str));
     assert!(names == ["k000", "k001"].repeat(5000));
-    assert!(read.1.into_inner() < 20);
+    assert!(read.gets.into_inner() < 20);
 }
 
-/// Counts point reads.
-struct Counting<'a>(&'a dyn Read, AtomicUsize);
+#[test]
+fn a_page_reserves_memory_for_each_row_as_it_grows() {
+    for work_max in [0, usize::MAX / 2] {
+        let mut regions = indexed(1, Level::INDEX_BACKLOG);
+        regions.seats[0].set_immediate_index_work_max(work_max);
+        let long = intent("d", &"k".repeat(1024), put(&document(0..1000, 0)));
+        regions.write(0, 1, &[long]);
+        let seat = &regions.seats[0];
+        let read = Counting::new(&**seat.engine());
+        let lookup = Lookup {
+            limit: 1000,
+            ..Lookup::default()
+        };
+        assert_eq!(pages(seat, &read, lookup, false).concat().len(), 1000);
+        let copies = 1 + usize::from(has_backlog(seat));
+        assert!(read.kept_bytes.into_inner() > copies * 1000 * 1280);
+        assert!(read.largest_bytes.into_inner() < 2000);
+    }
+}
+
+/// Counts point reads and reservations.
+struct Counting<'a> {
+    read: &'a dyn Read,
+    gets: AtomicUsize,
+    kept_bytes: AtomicUsize,
+    largest_bytes: AtomicUsize,
+}
+
+impl<'a> Counting<'a> {
+    fn new(read: &'a dyn Read) -> Self {
+        let [gets, kept_bytes, largest_bytes] = [0; 3].map(AtomicUsize::new);
+        Counting {
+            read,
+            gets,
+            kept_bytes,
+            largest_bytes,
+        }
+    }
+}
 
 impl Read for Counting<'_> {
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
-        self.1.fetch_add(1, Ordering::Relaxed);
-        self.0.get(family, key)
+        self.gets.fetch_add(1, Ordering::Relaxed);
+        self.read.get(family, key)
+    }
+
+    fn keep_memory(&self, bytes: usize) -> Result<(), EngineError> {
+        self.kept_bytes.fetch_add(bytes, Ordering::Relaxed);
+        self.largest_bytes.fetch_max(bytes, Ordering::Relaxed);
+        Ok(())
     }
 
     fn scan(
@@ -356,6 +399,6 @@ impl Read for Counting<'_> {
         direction: Direction,
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
-        self.0.scan(family, from, to, direction, visit)
+        self.read.scan(family, from, to, direction, visit)
     }
 }
