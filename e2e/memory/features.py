@@ -16,7 +16,7 @@ TOO_SMALL = b"the request needs a node"
 
 
 def everything(shrink: int) -> Workloads:
-    for group in (indexes, merge_functions, ledger, many_names, feeds, leaves, tiny_items):
+    for group in (indexes, long_keys, merge_functions, ledger, many_names, feeds, leaves, tiny_items):
         yield from group(shrink)
 
 
@@ -50,6 +50,21 @@ def many_arrays(shrink: int) -> Workloads:
     yield "listKeys in an index with a backlog", web("GET", "/v1/collections/paired/keys?field=/tags&equals=999&count=true")
     yield "batch that deletes many indexed arrays", first_few(batch([{**key, "delete": True} for key in keys]), SMALL_READ)
     yield "dropCollection with an index backlog", drop("paired")
+
+
+def long_keys(shrink: int) -> Workloads:
+    """The names alone take 100 MB."""
+    def parts() -> Iterator[list[str]]:
+        return ([f"{n:01000}" for n in range(start, start + 10_000 // shrink)] for start in range(0, 100_000, 10_000))
+
+    documents = (batch([{"collection": "loose", "key": key, "put": {"tags": [0]}} for key in keys]) for keys in parts())
+    for name, query in [("long keys", ""), ("long keys in an index", "&field=/tags")]:
+        yield f"listKeys that counts {name}", Prepared(documents, web("GET", f"/v1/collections/loose/keys?count=true{query}"))
+    yield "dropCollection with long keys", drop("loose")
+    base = "/couch/revisions/locals"
+    local = (web("POST", f"{base}/_bulk_docs", {"docs": [{"_id": f"_local/{key}"} for key in keys]}) for keys in parts())
+    yield "couch:_local_docs with long IDs", Prepared(itertools.chain([web("PUT", base, also=[412])], local), web("GET", f"{base}/_local_docs?limit=1"))
+    yield "couch:{database} DELETE with long IDs", web("DELETE", base, also=[404])
 
 
 def merge_functions(shrink: int) -> Workloads:

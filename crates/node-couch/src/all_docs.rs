@@ -227,7 +227,11 @@ impl Query {
                 if span.to.as_ref().is_some_and(|to| id.as_bytes() >= &to[..]) {
                     break;
                 }
-                ids.extend(reader.local(&key)?.map(|_| Json::from(id)));
+                if reader.local(&key)?.is_some() {
+                    let listed = Json::from(id);
+                    reader.keep_memory(id_bytes(&listed))?;
+                    ids.push(listed);
+                }
                 from = [id.as_bytes(), &[0]].concat();
             }
             Ok(ids)

@@ -8,12 +8,14 @@ use atoll_core::content::Content;
 use atoll_core::counter::Discount;
 use atoll_core::provenance::Lineage;
 use atoll_core::slot::Version;
-use atoll_core::{DataType, Dot, Path, Slot};
+use atoll_core::{DataType, Dot, Key, Path, Slot};
 
 /// A page takes no further key beyond this, so that pages of small keys fit into a small node.
 pub(crate) const PAGE_BYTES_MAX: usize = 96 << 20;
 /// The allocator's rounding, and the reference counts of a slot's buffers.
 const ALLOCATION_BYTES: usize = 64;
+/// A metered reader charges each record for this much of its key.
+const SHORT_NAME_BYTES: usize = 256;
 /// Without its lists.
 const LINEAGE_BYTES: usize = 144;
 /// Text is rendered, and then put into the response, whose buffer is copied when it grows.
@@ -69,6 +71,12 @@ impl Footprint {
             rendering_bytes_max: self.rendering_bytes_max,
             key: CurrentKey::default(),
         }
+    }
+
+    /// Counts the name of a page's next key, as held and as text.
+    pub(crate) fn add_name(&mut self, key: &Key) {
+        let bytes: usize = key.as_bytes().len().saturating_sub(SHORT_NAME_BYTES);
+        self.held_bytes += (1 + TEXT_COPIES) * bytes;
     }
 
     /// Counts the next slot, after making it share what it has in common with the previous one.

@@ -2,6 +2,7 @@
 
 mod backlog;
 mod derived;
+mod quota;
 mod readable;
 
 use std::cmp::Ordering;
@@ -12,8 +13,9 @@ use atoll_core::view::Lens;
 use atoll_core::{DataType, Key, expiry};
 
 use self::backlog::Backlog;
+use self::quota::{Quota, RowList, row_bytes};
 use self::readable::ReadableRows;
-use crate::engine::{Direction, EngineError, Family, Read, flow};
+use crate::engine::{Direction, Family, Read, flow};
 use crate::error::StoreError;
 use crate::query::{self, Slots};
 use crate::records::index::{self, Index};
@@ -54,12 +56,6 @@ pub struct Matches {
     pub next: Option<Vec<u8>>,
 }
 
-/// The memory of a row, with the allocator's rounding and the row's place in lists or trees. It is reserved before the row is
-/// copied, because the rows of one page can take over 100 MB.
-fn row_bytes(row: &[u8]) -> usize {
-    row.len() + row.len() / 4 + 128
-}
-
 /// A filter can skip the key that was too large, and a later one can be larger.
 fn count_rows(read: &dyn Read, index: &Index, rows: &[Vec<u8>]) {
     let mut earlier_bytes: usize = 0;
@@ -96,10 +92,12 @@ impl Lookup {
 
     /// Reads each key once, because one array can have all rows of the page.
     fn keys(&self, read: &dyn Read, lens: &Lens<'_>, index: &Index) -> Result<Matches, StoreError> {
-        let backlog = Backlog::read(self, read, lens, index, self.limit + 1)?;
-        let start: Option<&[u8]> = self.start.as_deref();
-        let mut rows = self.rows(read, lens, index, &backlog, start, self.limit + 1)?;
-        let next: Option<Vec<u8>> = rows.drain(self.limit.min(rows.len())..).next();
+        let quota = Quota::up_to(self.limit + 1);
+        let backlog = Backlog::read(self, read, lens, index, quota)?;
+        let mut rows = self.rows(read, lens, index, &backlog, self.start.as_deref(), quota)?;
+        let bytes: usize = rows.iter().map(|row| row_bytes(row)).sum();
+        let is_full: bool = quota.is_filled_by(rows.len(), bytes);
+        let next: Option<Vec<u8>> = rows.pop_if(|_| is_full);
         drop(backlog);
         let mut by_key = Vec::<(&[u8], &[u8], usize)>::with_capacity(rows.len());
         for (position, row) in rows.iter().enumerate() {
@@ -144,10 +142,12 @@ impl Lookup {
                 || self.bytes_max.is_some_and(|max| bytes > max)
         };
         // The row after the last examined one starts the next page.
-        let backlog = Backlog::read(self, read, lens, index, scan.remaining().saturating_add(1))?;
+        let examined = Quota::exactly(scan.remaining().saturating_add(1));
+        let backlog = Backlog::read(self, read, lens, index, examined)?;
         let (mut next, mut count) = (self.start.clone(), self.limit);
         loop {
-            let mut rows = self.rows(read, lens, index, &backlog, next.as_deref(), count + 1)?;
+            let quota = Quota::exactly(count + 1);
+            let mut rows = self.rows(read, lens, index, &backlog, next.as_deref(), quota)?;
             next = if rows.len() > count { rows.pop() } else { None };
             for (position, row) in rows.iter().enumerate() {
                 if is_full(keys.len(), bytes, kept_bytes) {
@@ -197,7 +197,7 @@ impl Lookup {
         (self.under.as_ref()).is_none_or(|prefixes| prefixes.iter().any(is_under))
     }
 
-    /// Up to `count` rows from `start` on, without their common prefix.
+    /// The first rows from `start` on, without their common prefix.
     fn rows(
         &self,
         read: &dyn Read,
@@ -205,7 +205,7 @@ impl Lookup {
         index: &Index,
         backlog: &Backlog,
         start: Option<&[u8]>,
-        count: usize,
+        quota: Quota,
     ) -> Result<Vec<Vec<u8>>, StoreError> {
         let narrowed = self
             .under
@@ -216,28 +216,25 @@ impl Lookup {
             let is_wanted = || index::decode_row(index, row).is_ok_and(|it| self.is_wanted(&it.1));
             (self.under.is_some() && !is_wanted()) || backlog.skips(index, row)
         };
-        let mut readable = ReadableRows::new(self, start, count);
-        let (mut rows, mut from) = (Vec::new(), start.map(<[u8]>::to_vec));
-        let derived: &[Vec<u8>] = backlog.rows_from(self, start);
+        let mut readable = ReadableRows::new(self, start, quota);
+        let (mut rows, mut from) = (RowList::new(read, quota), start.map(<[u8]>::to_vec));
+        let mut derived = backlog.rows_from(self, start).iter().peekable();
         loop {
             let mut skipped: usize = 0;
             let mut stopped_at = None::<Vec<u8>>;
-            let mut reserved: Result<(), EngineError> = Ok(());
             self.visit_rows(read, index, ranges, from.as_deref(), &mut |row: &[u8]| {
-                let earlier: usize = derived.partition_point(|it| self.order(it, row).is_lt());
-                if rows.len() + earlier >= count {
-                    return false;
+                while let Some(earlier) = derived.next_if(|it| self.order(it, row).is_lt()) {
+                    if !rows.push(earlier) {
+                        return false;
+                    }
                 }
-                if derived.get(earlier).is_some_and(|it| it == row) || is_skipped(row) {
-                    skipped += 1;
-                    stopped_at = (skipped == SKIPPED_ROWS).then(|| row.to_vec());
-                } else {
-                    reserved = read.keep_memory(row_bytes(row));
-                    rows.push(row.to_vec());
+                if derived.peek().is_none_or(|it| *it != row) && !is_skipped(row) {
+                    return rows.push(row);
                 }
-                rows.len() < count && stopped_at.is_none() && reserved.is_ok()
+                skipped += 1;
+                stopped_at = (skipped == SKIPPED_ROWS).then(|| row.to_vec());
+                stopped_at.is_none()
             })?;
-            reserved?;
             from = stopped_at;
             if from.is_none() {
                 break;
@@ -248,13 +245,8 @@ impl Lookup {
                 return Ok(rows);
             }
         }
-        for row in derived.iter().take(count) {
-            read.keep_memory(row_bytes(row))?;
-            rows.push(row.clone());
-        }
-        rows.sort_by(|a, b| self.order(a, b));
-        rows.truncate(count);
-        Ok(rows)
+        while derived.next().is_some_and(|row| rows.push(row)) {}
+        Ok(rows.finish()?)
     }
 
     /// Visits the stored rows from `start` on, until `visit` returns `false`.

@@ -423,12 +423,13 @@ impl Paging<'_> {
         if self.bounds.reverse {
             self.memory.start_reversed();
         }
+        self.memory.add_name(&key);
         // `bytes_max` bounds the few slots that a listing of names keeps of a plain key.
         if !self.bounds.names_only {
             self.memory
                 .add(self.lens.spec.data_type, &path, &mut slot, value);
-            self.read.reserve_memory(self.memory.bytes())?;
         }
+        self.read.reserve_memory(self.memory.bytes())?;
         self.current = Some((key, vec![(path, slot)]));
         Ok(ControlFlow::Continue(()))
     }

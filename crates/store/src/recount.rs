@@ -107,6 +107,7 @@ pub(crate) fn page(
                 }
                 earlier_bytes = PAGE_BYTES_MAX.min(earlier_bytes + memory.bytes());
                 memory = Footprint::default();
+                memory.add_name(&key);
                 current = Some(key);
             }
             record_bytes += record.len();

@@ -303,6 +303,14 @@ impl<'a> Reader<'a> {
             .filter(|key| key.as_bytes().starts_with(all.as_bytes())))
     }
 
+    /// See [`Read::keep_memory`].
+    ///
+    /// # Errors
+    /// When the node lacks the memory.
+    pub fn keep_memory(&self, bytes: usize) -> Result<(), StoreError> {
+        Ok(self.read.keep_memory(bytes)?)
+    }
+
     /// It keeps what it reads, so each read has its own.
     fn state(&self) -> Transaction<'a> {
         Transaction::new(self.read, 0)

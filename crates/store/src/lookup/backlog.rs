@@ -11,6 +11,7 @@ use atoll_core::view::Lens;
 
 use super::Lookup;
 use super::derived::DerivedRows;
+use super::quota::Quota;
 use crate::engine::{Family, Read};
 use crate::error::StoreError;
 use crate::part::{Part, Size};
@@ -37,20 +38,20 @@ pub(super) struct Backlog {
 }
 
 impl Backlog {
-    /// Reads each wanted key of the backlog, and keeps the lookup's first `count` rows among theirs.
+    /// Reads each wanted key of the backlog, and keeps the lookup's first rows among theirs.
     pub(super) fn read(
         lookup: &Lookup,
         read: &dyn Read,
         lens: &Lens<'_>,
         index: &Index,
-        count: usize,
+        quota: Quota,
     ) -> Result<Backlog, StoreError> {
         let cursor: Option<Bytes> = read.get(Family::Meta, &backlog::cursor_key(index))?;
         if cursor.is_none() {
             return Ok(Backlog::default());
         }
         let prefix = Bytes::from(backlog::prefix(index));
-        let mut derived = DerivedRows::new(lookup, lookup.start.as_deref(), count);
+        let mut derived = DerivedRows::new(lookup, lookup.start.as_deref(), quota);
         let (mut keys, mut next) = (BTreeSet::<u128>::new(), Some(prefix.clone()));
         while let Some(from) = next {
             let part = Part::read(read, Family::Meta, &from, &index::end_of(&prefix), PART)?;

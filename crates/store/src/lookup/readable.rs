@@ -10,6 +10,7 @@ use atoll_core::view::Lens;
 
 use super::Lookup;
 use super::derived::DerivedRows;
+use super::quota::Quota;
 use crate::engine::Read;
 use crate::error::StoreError;
 use crate::query::{PageBounds, Slots};
@@ -18,7 +19,7 @@ use crate::scan::Scan;
 const STEP_KEYS: usize = 128;
 const STEP_BYTES: usize = 256 << 10;
 
-/// The first `count` rows from `start` on, among the Documents that were read so far.
+/// The first rows from `start` on, among the Documents that were read so far.
 pub(super) struct ReadableRows<'a> {
     lookup: &'a Lookup,
     unread_prefixes: &'a [String],
@@ -27,12 +28,12 @@ pub(super) struct ReadableRows<'a> {
 }
 
 impl<'a> ReadableRows<'a> {
-    pub(super) fn new(lookup: &'a Lookup, start: Option<&'a [u8]>, count: usize) -> Self {
+    pub(super) fn new(lookup: &'a Lookup, start: Option<&'a [u8]>, quota: Quota) -> Self {
         ReadableRows {
             lookup,
             unread_prefixes: lookup.under.as_deref().unwrap_or_default(),
             next_key: Bytes::new(),
-            rows: DerivedRows::new(lookup, start, count),
+            rows: DerivedRows::new(lookup, start, quota),
         }
     }
 

@@ -11,6 +11,9 @@ use crate::error::StoreError;
 use crate::query::{self, Page, PageBounds, Slots};
 use crate::records::revisions::{self, Table};
 
+/// The rows that a page holds at once.
+const FETCHED_ROWS: usize = 256;
+
 /// One key; no slot if it is no live document.
 ///
 /// # Errors
@@ -61,23 +64,25 @@ pub(crate) fn page(
     if !bounds.end.is_empty() {
         span.narrow(bounds.end.to_vec(), false);
     }
-    let (mut page, mut bytes) = (Vec::new(), 0);
-    for (n, (key, _)) in span
-        .read(
-            read,
-            &Table::Documents.key(collection, &[]),
-            bounds.limit.saturating_add(1),
-        )?
-        .into_iter()
-        .enumerate()
-    {
-        let (_, key) = revisions::decode_key(&key)?;
-        if n == bounds.limit || bytes > bounds.bytes_max {
-            return Ok((page, Some(key)));
+    let table: Vec<u8> = Table::Documents.key(collection, &[]);
+    let (mut page, mut bytes, mut examined) = (Vec::new(), 0_usize, 0_usize);
+    loop {
+        let count: usize = (bounds.limit - examined)
+            .saturating_add(1)
+            .min(FETCHED_ROWS);
+        let rows = span.read(read, &table, count)?;
+        for (row, _) in &rows {
+            let (_, key) = revisions::decode_key(row)?;
+            if examined == bounds.limit || bytes > bounds.bytes_max {
+                return Ok((page, Some(key)));
+            }
+            let slots = slots(read, collection, &key)?;
+            (bytes, examined) = (bytes + query::size_of(&slots), examined + 1);
+            page.extend((!slots.is_empty()).then_some((key, slots)));
         }
-        let slots = slots(read, collection, &key)?;
-        bytes += query::size_of(&slots);
-        page.extend((!slots.is_empty()).then_some((key, slots)));
+        match rows.last() {
+            Some((last, _)) if rows.len() == count => span.pass(last),
+            _ => return Ok((page, None)),
+        }
     }
-    Ok((page, None))
 }

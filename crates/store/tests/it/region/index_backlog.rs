@@ -359,6 +359,32 @@ fn a_page_reserves_memory_for_each_row_as_it_grows() {
     }
 }
 
+#[test]
+fn a_page_of_very_many_long_rows_ends_early() {
+    let mut regions = indexed(1, Level::INDEX_BACKLOG);
+    let long = ["a", "b"].map(|letter| letter.repeat(1024));
+    let write = |key: &str| [intent("d", key, put(&document(0..30_000, 0)))];
+    regions.write(0, 1, &write(&long[0]));
+    regions.upkeep(0, &Upkeep::ContinueBacklog);
+    regions.seats[0].set_immediate_index_work_max(0);
+    regions.write(0, 2, &write(&long[1]));
+    let seat = &regions.seats[0];
+    assert!(has_backlog(seat));
+    for (reverse, [first, second]) in [(false, [0, 1]), (true, [1, 0])] {
+        let lookup = Lookup {
+            limit: 100_000,
+            reverse,
+            ..Lookup::default()
+        };
+        let read = Counting::new(&**seat.engine());
+        let found = pages(seat, &read, lookup, false);
+        assert_eq!(found.len(), 3);
+        assert!(read.kept_bytes.into_inner() < 3 * (65 << 20));
+        let expected = [&long[first], &long[second]].repeat(30_000);
+        assert!(found.iter().flatten().map(Key::as_str).eq(expected));
+    }
+}
+
 /// Counts point reads and reservations.
 struct Counting<'a> {
     read: &'a dyn Read,

@@ -43,6 +43,7 @@ mod level_nine;
 mod levels;
 mod lifetimes;
 mod log;
+mod long_keys;
 mod members;
 mod mixed;
 mod old_contexts;

@@ -6,8 +6,9 @@ use atoll_core::field::Field;
 use atoll_core::revisions::keys::{self, Name};
 use atoll_core::revisions::{Attachment, Body, Change, Edit, Edits, Order, Rev, Sequence, Upload};
 use atoll_core::{DataType, Key, Level, Path, Policy, UpdateDelete};
+use atoll_store::query::PageBounds;
 use atoll_store::revisions::Reader;
-use atoll_store::{Command, Outcome, Upkeep};
+use atoll_store::{Command, Outcome, Upkeep, kinds};
 
 use super::commands::{at, configure, name, request, spec};
 use super::engines::Kind;
@@ -87,6 +88,28 @@ fn with_database() -> Regions {
     order(&mut regions, 0, Order::Create);
     regions.settle();
     regions
+}
+
+#[test]
+fn a_long_page_has_each_document_once() {
+    let mut regions = with_database();
+    let ids = Vec::from_iter((0..600).map(|n| format!("{n:03}")));
+    for id in &ids {
+        write(&mut regions, 0, id, &[], Vec::new());
+    }
+    let keys = Vec::from_iter(ids.iter().map(|id| ann().document(id)));
+    let seat = &regions.seats[0];
+    let lens = seat.region().catalog().lens(&name("n")).unwrap();
+    for limit in [1, 255, 256, 257, 512, 599, 600, 100_000] {
+        let bounds = PageBounds {
+            limit,
+            bytes_max: usize::MAX,
+            ..PageBounds::default()
+        };
+        let (page, next) = kinds::page(&**seat.engine(), &lens, &bounds).unwrap();
+        assert!(page.iter().map(|(key, _)| key).eq(keys.iter().take(limit)));
+        assert_eq!(next.as_ref(), keys.get(limit));
+    }
 }
 
 #[test]

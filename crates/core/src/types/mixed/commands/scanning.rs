@@ -3,16 +3,18 @@
 use bytes::Bytes;
 
 use super::Arguments;
-use crate::Key;
 use crate::state::SlotName;
 use crate::types::mixed::element::Element;
 use crate::types::mixed::fault::{SYNTAX, demand};
 use crate::types::mixed::{Draft, Kind, Outcome, Reply, Span, glob, index, names};
+use crate::{Key, Level};
 
 /// Up to so many keys are looked at one by one where a command concerns all.
 const FEW_KEYS: usize = 10_000;
 /// A key with no more elements is one page, as a small one is in Redis.
 const FEW_ELEMENTS: usize = 512;
+/// `SCAN` takes no further keys after this many bytes of names, whatever its `COUNT`.
+const NAMES_BYTES: usize = 8 << 20;
 
 struct Scan<'a> {
     span: Span,
@@ -76,6 +78,24 @@ impl<'a> Scan<'a> {
         Ok(Page { rows, cursor })
     }
 
+    /// Like [`Scan::page`] for the keys of the database, with a limit on memory.
+    fn key_page(&mut self, draft: &Draft<'_>) -> Outcome<Page> {
+        if draft.level < Level::ALLOWANCES {
+            return self.page(|span| draft.key_rows(&span));
+        }
+        let (wanted, mut rows, mut bytes) = (self.span.count, Vec::new(), 0_usize);
+        loop {
+            self.span.count = FEW_KEYS.min(wanted - rows.len());
+            let Page { rows: more, cursor } = self.page(|span| draft.key_rows(&span))?;
+            bytes += more.iter().map(Bytes::len).sum::<usize>();
+            rows.extend(more);
+            if cursor == 0 || rows.len() >= wanted || bytes >= NAMES_BYTES {
+                return Ok(Page { rows, cursor });
+            }
+            self.span.from = index::from_head(cursor);
+        }
+    }
+
     fn wants(&self, draft: &Draft<'_>, name: &[u8]) -> Outcome<bool> {
         let Some(pattern) = self.pattern else {
             return Ok(true);
@@ -126,7 +146,7 @@ fn answer(cursor: u64, found: Vec<Bytes>) -> Reply {
 pub(super) fn scan(draft: &mut Draft<'_>, args: &mut Arguments<'_>) -> Outcome<Reply> {
     let mut scan = Scan::from_cursor(args.next()?)?;
     scan.read_options(args)?;
-    let Page { mut rows, cursor } = scan.page(|span| draft.key_rows(&span))?;
+    let Page { mut rows, cursor } = scan.key_page(draft)?;
     if let Some(prefixes) = &draft.scan_prefixes {
         let is_listed = |key: Key| {
             prefixes
