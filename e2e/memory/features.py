@@ -53,7 +53,7 @@ def many_arrays(shrink: int) -> Workloads:
 
 
 def long_keys(shrink: int) -> Workloads:
-    """The names alone take 100 MB."""
+    """The names alone take up to 100 MB."""
     def parts() -> Iterator[list[str]]:
         return ([f"{n:01000}" for n in range(start, start + 10_000 // shrink)] for start in range(0, 100_000, 10_000))
 
@@ -62,7 +62,7 @@ def long_keys(shrink: int) -> Workloads:
         yield f"listKeys that counts {name}", Prepared(documents, web("GET", f"/v1/collections/loose/keys?count=true{query}"))
     yield "dropCollection with long keys", drop("loose")
     base = "/couch/revisions/locals"
-    local = (web("POST", f"{base}/_bulk_docs", {"docs": [{"_id": f"_local/{key}"} for key in keys]}) for keys in parts())
+    local = (web("POST", f"{base}/_bulk_docs", {"docs": [{"_id": f"_local/{key[-740:]}"} for key in keys]}) for keys in parts())
     yield "couch:_local_docs with long IDs", Prepared(itertools.chain([web("PUT", base, also=[412])], local), web("GET", f"{base}/_local_docs?limit=1"))
     yield "couch:{database} DELETE with long IDs", web("DELETE", base, also=[404])
 

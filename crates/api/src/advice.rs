@@ -83,6 +83,8 @@ pub struct Tally {
     keys: HashMap<String, u64>,
     /// By the pointer of their field.
     cures: BTreeMap<(Cure, String), u64>,
+    /// Of the names in `keys` and `cures`.
+    name_bytes: usize,
     has_guessed: bool,
     /// The pops and keys of Redis lists from which several regions pop.
     queues: BTreeSet<(u64, String)>,
@@ -97,6 +99,7 @@ impl Tally {
             rows: 0,
             keys: HashMap::new(),
             cures: BTreeMap::new(),
+            name_bytes: 0,
             has_guessed: false,
             queues: BTreeSet::new(),
         }
@@ -105,7 +108,9 @@ impl Tally {
     /// Counts a row of its collection.
     pub fn add(&mut self, row: &Conflict) {
         self.rows += 1;
-        *self.keys.entry(row.key.clone()).or_default() += 1;
+        let count: &mut u64 = self.keys.entry(row.key.clone()).or_default();
+        self.name_bytes += if *count == 0 { row.key.len() } else { 0 };
+        *count += 1;
         let field = row.field.clone().unwrap_or_default();
         let is_of_versions = matches!(
             &*row.kind,
@@ -115,25 +120,29 @@ impl Tally {
             && !self.spec.rules.by_majority
             && (is_of_versions || row.kind == "unique")
         {
-            *self
-                .cures
-                .entry((
-                    Cure::Home,
-                    if is_of_versions {
-                        String::new()
-                    } else {
-                        field.clone()
-                    },
-                ))
-                .or_default() += 1;
+            let home: &str = if is_of_versions { "" } else { &field };
+            self.add_cure((Cure::Home, home.to_owned()));
         }
         let json = |raw: &Option<RawJson>| Json::parse(raw.as_ref()?.get());
         if let (true, [one, other]) = (is_of_versions, &row.versions[..])
             && let Some((one, other)) = json(&one.value).zip(json(&other.value))
             && let Some(cure) = self.cure(field, json(&row.base).as_ref(), &[one, other])
         {
-            *self.cures.entry(cure).or_default() += 1;
+            self.add_cure(cure);
         }
+    }
+
+    fn add_cure(&mut self, cure: (Cure, String)) {
+        let bytes: usize = cure.1.len();
+        let count: &mut u64 = self.cures.entry(cure).or_default();
+        self.name_bytes += if *count == 0 { bytes } else { 0 };
+        *count += 1;
+    }
+
+    /// The size of the distinct keys and fields that the tally holds.
+    #[must_use]
+    pub fn name_bytes(&self) -> usize {
+        self.name_bytes
     }
 
     /// Counts the pops of a Redis list from which several regions pop.

@@ -15,6 +15,8 @@ use super::{Answer, V1, ledger_row, query, reply, session};
 
 const PAGE: usize = 1000;
 const PAGES_MAX: usize = 100;
+/// The tallies are outside the memory budget, so a report takes no further page beyond this.
+const NAME_BYTES_MAX: usize = 8 << 20;
 
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -72,7 +74,8 @@ pub(super) async fn get(http: V1, request: Request) -> Answer {
         tallies = counting
             .await
             .map_err(|_| atoll_node_data::DataError::EndedEarly)?;
-        if asked.since.is_none() {
+        let name_bytes: usize = tallies.values().map(Tally::name_bytes).sum();
+        if asked.since.is_none() || name_bytes > NAME_BYTES_MAX {
             break;
         }
     }

@@ -197,6 +197,10 @@ impl Keyspace for Space<'_> {
         matches!(self.state, State::Stored(_))
     }
 
+    fn is_applying(&self) -> bool {
+        matches!(self.state, State::Applying(_))
+    }
+
     fn streaming(&self, work: &mut dyn FnMut() -> Outcome<()>) -> Outcome<()> {
         let was_streaming: bool = self.is_streaming.replace(true);
         let outcome: Outcome<()> = work();

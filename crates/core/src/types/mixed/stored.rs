@@ -29,6 +29,8 @@ pub trait Keyspace {
     fn cached_string(&self, root: &SlotName, now_ms: u64) -> Outcome<Option<Bytes>>;
     /// Whether a draft may keep all values that it has read, because reading them has reserved memory. No result depends on this.
     fn keeps_values(&self) -> bool;
+    /// Whether the draft runs in apply, where all versions must get the same result.
+    fn is_applying(&self) -> bool;
     /// Runs `work`, whose reads of slots reserve memory for only one page at a time.
     fn streaming(&self, work: &mut dyn FnMut() -> Outcome<()>) -> Outcome<()>;
     /// Reserves memory for what a draft keeps of such reads.

@@ -80,7 +80,7 @@ impl<'a> Scan<'a> {
 
     /// Like [`Scan::page`] for the keys of the database, with a limit on memory.
     fn key_page(&mut self, draft: &Draft<'_>) -> Outcome<Page> {
-        if draft.level < Level::ALLOWANCES {
+        if draft.level < Level::ALLOWANCES && draft.space.is_applying() {
             return self.page(|span| draft.key_rows(&span));
         }
         let (wanted, mut rows, mut bytes) = (self.span.count, Vec::new(), 0_usize);
