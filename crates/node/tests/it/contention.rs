@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use atoll_api::advice::Advice;
 use atoll_core::intent::Action;
 use atoll_core::wire::pb;
 use atoll_core::{ReplicaId, Value, VersionVector};
@@ -18,6 +19,7 @@ use futures_util::{SinkExt as _, StreamExt as _};
 use prost::Message as _;
 use prost::encoding::encode_varint;
 use rand::distr::{Alphanumeric, SampleString as _};
+use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio_tungstenite::WebSocketStream;
@@ -100,6 +102,38 @@ async fn advice_reads_the_log_in_its_turn() {
     .await;
     drop(write);
     assert!(advice.await.unwrap().unwrap().status().is_success());
+    running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn advice_over_many_long_keys_continues_in_a_second_report() {
+    let running: Running = Box::pin(start(ALONE)).await;
+    let client = reqwest::Client::new();
+    let url = |path: &str| format!("http://{}/v1/{path}", running.address());
+    put(&running, &["first"], 1).await;
+    let first = client.get(url("collections/pages/keys/first")).send().await;
+    let context = first.unwrap().headers()["atoll-context"].clone();
+    // Both writes of a key have the same context, so they conflict.
+    for part in 0..20 {
+        let operations = Vec::from_iter((0..1000).map(|n| {
+            let key = format!("{:01000}", part / 2 * 1000 + n);
+            json!({"collection": "pages", "key": key, "put": part, "context": context.to_str().unwrap()})
+        }));
+        let batch = client
+            .post(url("batch"))
+            .header("content-type", "application/json")
+            .header("atoll-timeout", "60s")
+            .body(json!({"operations": operations}).to_string());
+        batch.send().await.unwrap().error_for_status().unwrap();
+    }
+    let report = async |query: &str| -> Advice {
+        let response = client.get(url(&format!("advice{query}"))).send().await;
+        serde_json::from_slice(&response.unwrap().bytes().await.unwrap()).unwrap()
+    };
+    let first: Advice = report("").await;
+    let second: Advice = report(&format!("?since={}", first.next.unwrap())).await;
+    let counts = [&first.collections, &second.collections].map(|all| all[0].conflicts);
+    assert_eq!((counts, second.next), ([9000, 1000], None));
     running.stop().await;
 }
 
