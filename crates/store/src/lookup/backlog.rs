@@ -1,4 +1,4 @@
-//! Replaces the outdated rows of an index's [backlog](crate::records::backlog) with those that its Documents have now.
+//! Replaces the outdated rows of an index's [backlog] with those that its Documents have now.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
