@@ -1,3 +1,3 @@
 module atoll.dev/atoll
 
-go 1.24
+go 1.27

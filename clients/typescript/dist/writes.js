@@ -86,7 +86,7 @@ function editor(regions, collection, key, options) {
     };
     return { limits, get, replace };
 }
-/** Node.js 18 has no global `crypto`. */
+/** Some runtimes, such as React Native, have no global `crypto`. */
 function randomName() {
     const numbers = globalThis.crypto?.getRandomValues(new Uint32Array(4)) ?? [0, 0, 0, 0].map(() => Math.floor(Math.random() * 2 ** 32));
     return Array.from(numbers, (number) => number.toString(16)).join("-");

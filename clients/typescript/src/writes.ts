@@ -96,7 +96,7 @@ function editor<T>(regions: Regions, collection: string, key: string, options: U
   return { limits, get, replace };
 }
 
-/** Node.js 18 has no global `crypto`. */
+/** Some runtimes, such as React Native, have no global `crypto`. */
 function randomName(): string {
   const numbers = globalThis.crypto?.getRandomValues(new Uint32Array(4)) ?? [0, 0, 0, 0].map(() => Math.floor(Math.random() * 2 ** 32));
   return Array.from(numbers, (number) => number.toString(16)).join("-");

@@ -2,7 +2,7 @@
 
 import functools
 from collections.abc import Awaitable, Callable, Coroutine
-from typing import Any, Concatenate, ParamSpec, Self, TypeVar
+from typing import Any, Concatenate, Self
 
 import httpx
 
@@ -11,21 +11,18 @@ from ._base import BaseClient
 from ._io import AsyncIo
 from ._regions import Regions
 
-P = ParamSpec("P")
-T = TypeVar("T")
 
-
-def method(operation: Callable[Concatenate[Regions, P], Awaitable[T]]) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
+def method[**P, T](operation: Callable[Concatenate[Regions, P], Awaitable[T]]) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
     @functools.wraps(operation)
-    async def call(self: "AsyncClient", /, *args: P.args, **kwargs: P.kwargs) -> T:
+    async def call(self: AsyncClient, /, *args: P.args, **kwargs: P.kwargs) -> T:
         return await operation(self._regions, *args, **kwargs)
 
     return call
 
 
-def iterator(operation: Callable[Concatenate[Regions, P], T]) -> Callable[Concatenate[Any, P], T]:
+def iterator[**P, T](operation: Callable[Concatenate[Regions, P], T]) -> Callable[Concatenate[Any, P], T]:
     @functools.wraps(operation)
-    def call(self: "AsyncClient", /, *args: P.args, **kwargs: P.kwargs) -> T:
+    def call(self: AsyncClient, /, *args: P.args, **kwargs: P.kwargs) -> T:
         return operation(self._regions, *args, **kwargs)
 
     return call

@@ -3,7 +3,7 @@
 import copy
 import ssl
 from collections.abc import Callable, Sequence
-from typing import Any, ClassVar, Generic, Self, TypeVar, Unpack
+from typing import Any, ClassVar, Self, Unpack
 
 from ._arguments import seconds
 from ._credentials import Binding
@@ -11,10 +11,8 @@ from ._io import AsyncIo, BlockingIo
 from ._regions import Credentials, OnMove, Pool, Regions, Token
 from ._servers import Servers
 
-Http = TypeVar("Http")
 
-
-class BaseClient(Generic[Http]):
+class BaseClient[Http]:
     _io: ClassVar[type[BlockingIo] | type[AsyncIo]]
     _trust: ssl.SSLContext | bool = True
 

@@ -5,7 +5,7 @@ import inspect
 import sys
 import time
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator
-from typing import Any, Concatenate, ParamSpec, Self, TypeAlias, TypeVar, Unpack
+from typing import Any, Concatenate, Self, Unpack
 
 import httpx
 
@@ -17,23 +17,21 @@ from ._options import ReadOptions, UpdateOptions, WriteCallOptions
 from ._regions import Regions
 from ._shapes import Item, Sibling
 
-P = ParamSpec("P")
-T = TypeVar("T")
 # A call must match both members, and an override only one. A new option therefore does not invalidate existing subclasses.
-Method: TypeAlias = Callable[Concatenate[Any, P], T] | Callable[..., T]
+type Method[**P, T] = Callable[Concatenate[Any, P], T] | Callable[..., T]
 
 
-def method(operation: Callable[Concatenate[Regions, P], Awaitable[T]]) -> Method[P, T]:
+def method[**P, T](operation: Callable[Concatenate[Regions, P], Awaitable[T]]) -> Method[P, T]:
     return blocking(operation, finish)
 
 
-def iterator(operation: Callable[Concatenate[Regions, P], AsyncGenerator[T, None]]) -> Method[P, Iterator[T]]:
+def iterator[**P, T](operation: Callable[Concatenate[Regions, P], AsyncGenerator[T]]) -> Method[P, Iterator[T]]:
     return blocking(operation, iterate)
 
 
 def blocking(operation: Callable[..., Any], run: Callable[[Any], Any]) -> Callable[..., Any]:
     @functools.wraps(operation)
-    def call(self: "Client", /, *args: Any, **kwargs: Any) -> Any:
+    def call(self: Client, /, *args: Any, **kwargs: Any) -> Any:
         return run(operation(self._regions, *args, **kwargs))
 
     # `Mock(spec=Client)` follows `__wrapped__`, and would make the method asynchronous.
@@ -42,7 +40,7 @@ def blocking(operation: Callable[..., Any], run: Callable[[Any], Any]) -> Callab
     return call
 
 
-def iterate(source: AsyncGenerator[T, None]) -> Iterator[T]:
+def iterate[T](source: AsyncGenerator[T]) -> Iterator[T]:
     try:
         while True:
             # An event loop in this thread would adopt the generators, and end them silently when the loop stops.
@@ -59,7 +57,7 @@ def iterate(source: AsyncGenerator[T, None]) -> Iterator[T]:
         finish(source.aclose())
 
 
-def overridable(function: Callable[Concatenate[Any, P], T]) -> Method[P, T]:
+def overridable[**P, T](function: Callable[Concatenate[Any, P], T]) -> Method[P, T]:
     return function
 
 

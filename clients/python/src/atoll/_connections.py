@@ -32,7 +32,7 @@ class Connections:
         self._has_proxies = bool(getproxies())
 
     @asynccontextmanager
-    async def borrow(self, call: Call) -> AsyncGenerator[httpx.AsyncClient, None]:
+    async def borrow(self, call: Call) -> AsyncGenerator[httpx.AsyncClient]:
         """A stream outlives this context, so streams share one client."""
         has_connection = bool(self._idle) and self._idle[-1][1] > time.monotonic()
         if call.may_wait and self._owned and not has_connection:

@@ -20,7 +20,7 @@ class Binding:
     directory: Path
 
     @staticmethod
-    def find(name: str | None) -> "Binding":
+    def find(name: str | None) -> Binding:
         if not (root := os.environ.get(ROOT)):
             raise ValueError(f"{ROOT} is not set: set it to the directory that contains the service bindings")
         typed = (Binding(file.parent) for file in sorted(Path(root).glob("*/type")))

@@ -17,7 +17,7 @@ from ._shapes import Change, FeedEvent, time_of
 async def changes(
     regions: Regions, /, *, since: str | None = None, collection: str | None = None, prefix: str | None = None, values: bool = False,
     writes: bool = False, follow: bool = False, limit: int | None = None, **options: Unpack[ReadOptions],
-) -> AsyncGenerator[Change, None]:
+) -> AsyncGenerator[Change]:
     """Iterates over the changes after a cursor, a session or `now`. After a lost connection, changes can repeat but are never missed."""
     check_names(options, ReadOptions)
     query = query_of({"since": since or None, "collection": collection or None, "prefix": prefix or None})
@@ -32,7 +32,7 @@ async def changes(
 async def subscribe(
     regions: Regions, /, collection: str, *, since: str | None = None, prefix: str | None = None, writes: bool = False, follow: bool = False,
     **options: Unpack[ReadOptions],
-) -> AsyncGenerator[FeedEvent, None]:
+) -> AsyncGenerator[FeedEvent]:
     """Iterates over a snapshot and then its changes, without a gap. Without `follow`, the last event is `caughtUp`.
 
     A `reset` can come at any time: discard the copy. To resume later, store each `cursor` atomically with its event, and pass it as `since`.

@@ -10,7 +10,7 @@ import ssl
 import time
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine
 from contextlib import suppress
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 import httpx
 
@@ -18,7 +18,6 @@ from ._call import Call, Limits, timed_out
 from ._connections import Connections
 from ._threads import Threads
 
-T = TypeVar("T")
 Probe = Callable[[], Coroutine[Any, Any, None]]
 
 # With a connection limit, writes that wait for another region would block all other calls. httpx also scans a whole pool for each
@@ -49,7 +48,7 @@ class BlockingIo:
 
         return self._threads.interruptible(exchange, limits, discard=httpx.Response.close)
 
-    async def chunks(self, response: httpx.Response, limits: Limits) -> AsyncGenerator[bytes, None]:
+    async def chunks(self, response: httpx.Response, limits: Limits) -> AsyncGenerator[bytes]:
         """Reads and closes a streamed response. httpx closes the response itself at the end, and after an error."""
         chunks = response.iter_bytes()
         while (chunk := self._threads.interruptible(lambda: next(chunks, None), limits, discard=lambda _: response.close())) is not None:
@@ -62,7 +61,7 @@ class BlockingIo:
     async def sleep(self, seconds: float, limits: Limits) -> None:
         (limits.cancel.wait if limits.cancel else time.sleep)(seconds)
 
-    async def result(self, value: T | Awaitable[T], limits: Limits) -> T:
+    async def result[T](self, value: T | Awaitable[T], limits: Limits) -> T:
         """The result of an application's callback."""
         if inspect.isawaitable(value):
             raise TypeError("Client cannot await a callback: use AsyncClient")
@@ -102,7 +101,7 @@ class AsyncIo:
 
         return await self.result(exchange(), limits)
 
-    async def chunks(self, response: httpx.Response, limits: Limits) -> AsyncGenerator[bytes, None]:
+    async def chunks(self, response: httpx.Response, limits: Limits) -> AsyncGenerator[bytes]:
         try:
             async for chunk in response.aiter_bytes():
                 yield chunk
@@ -112,7 +111,7 @@ class AsyncIo:
     async def sleep(self, seconds: float, limits: Limits) -> None:
         await asyncio.sleep(seconds)
 
-    async def result(self, value: T | Awaitable[T], limits: Limits) -> T:
+    async def result[T](self, value: T | Awaitable[T], limits: Limits) -> T:
         if not inspect.isawaitable(value):
             return value
         timer = asyncio.timeout(None if limits.deadline == math.inf else limits.remaining)
@@ -155,7 +154,7 @@ class Upload(httpx.ByteStream):
 Io = BlockingIo | AsyncIo
 
 
-def finish(operation: Awaitable[T]) -> T:
+def finish[T](operation: Awaitable[T]) -> T:
     try:
         operation.__await__().send(None)
     except StopIteration as stop:

@@ -87,7 +87,7 @@ async def conflicts(
     regions: Regions, /, *, collection: str | None = None, kind: str | None = None, state: Literal["open", "resolved"] | None = None,
     since: str | datetime | None = None, values: bool | None = True, follow: bool = False, page: int | None = None, limit: int | None = None,
     **options: Unpack[ReadOptions],
-) -> AsyncGenerator[Conflict, None]:
+) -> AsyncGenerator[Conflict]:
     """Iterates over the ledger. `follow` yields the open conflicts and then new ones, and starts again after a lost connection."""
     check_names(options, ReadOptions)
     query = query_of({"collection": collection, "kind": kind, "state": state, "since": since, "follow": follow, "limit": page})
@@ -140,7 +140,7 @@ async def advice(regions: Regions, /, *, collection: str | None = None, since: s
     return cast(Advice, response.json())
 
 
-async def paged_rows(regions: Regions, call: Call, limit: float) -> AsyncGenerator[Any, None]:
+async def paged_rows(regions: Regions, call: Call, limit: float) -> AsyncGenerator[Any]:
     cancellation = Limits(cancel=call.options.get("cancel"))
     async with aclosing(pages(regions, call, "since")) as bodies:
         while limit > 0 and (body := await anext(bodies, None)):

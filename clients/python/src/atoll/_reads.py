@@ -46,7 +46,7 @@ async def get_text(regions: Regions, /, collection: str, key: str, **options: Un
 def items(
     regions: Regions, /, collection: str, *, page: int | None = PAGE_SIZE, limit: int | None = None, fields: Names | None = None,
     **options: Unpack[ListOptions],
-) -> AsyncGenerator[Item, None]:
+) -> AsyncGenerator[Item]:
     """Iterates over up to `limit` items, in order of key or of the index that is used. `fields` selects parts of each Document."""
     check_names(options, ListOptions)
     return listed(regions, collection, {**options, "values": True, "fields": fields}, page, limit_of(limit))
@@ -55,7 +55,7 @@ def items(
 def find(
     regions: Regions, /, collection: str, field: str, equals: Any, *, page: int | None = PAGE_SIZE, limit: int | None = None,
     fields: Names | None = None, **options: Unpack[FindOptions],
-) -> AsyncGenerator[Item, None]:
+) -> AsyncGenerator[Item]:
     """Iterates over Documents whose indexed `field` has this value. `from_` and `to` bound the second field of a compound index."""
     check_names(options, FindOptions)
     return items(regions, collection, field=field, equals=equals, page=page, limit=limit, fields=fields, **options)
@@ -63,7 +63,7 @@ def find(
 
 async def keys(
     regions: Regions, /, collection: str, *, page: int | None = PAGE_SIZE, limit: int | None = None, **options: Unpack[ListOptions]
-) -> AsyncGenerator[str, None]:
+) -> AsyncGenerator[str]:
     """Like `items`, without transferring values."""
     check_names(options, ListOptions)
     async with aclosing(listed(regions, collection, options, page, limit_of(limit))) as found:
@@ -89,7 +89,7 @@ async def read(regions: Regions, pairs: Iterable[tuple[str, str]], options: Mapp
     return [Item.of(shown, response.headers.get("atoll-context")) if shown["found"] else None for shown in response.json()["items"]]
 
 
-async def listed(regions: Regions, collection: str, options: Mapping[str, Any], size: int | None, limit: float) -> AsyncGenerator[Item, None]:
+async def listed(regions: Regions, collection: str, options: Mapping[str, Any], size: int | None, limit: float) -> AsyncGenerator[Item]:
     size, cancellation = PAGE_SIZE if size is None else size, Limits(cancel=options.get("cancel"))
     while limit > 0:
         found = await fetch_page(regions, collection, {**options, "limit": limit if limit < float(size) else size})

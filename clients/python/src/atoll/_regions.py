@@ -65,7 +65,7 @@ class Pool:
     io: Io
     on_move: OnMove
     timeout: float
-    paused: set["Backoff"] = field(default_factory=set)
+    paused: set[Backoff] = field(default_factory=set)
 
     def __post_init__(self) -> None:
         seconds("timeout", self.timeout)
@@ -111,7 +111,7 @@ class Regions:
         self._skipped: Skipped = {}
         self._lock = threading.Lock()
 
-    def with_session(self, session: str | None, credentials: Credentials) -> "Regions":
+    def with_session(self, session: str | None, credentials: Credentials) -> Regions:
         check_names(credentials, Credentials)
         if not credentials:
             return Regions(self.pool, session, self._token, self._user, spreads_retries=True)

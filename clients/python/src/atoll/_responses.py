@@ -22,7 +22,7 @@ async def optional(regions: Regions, call: Call) -> httpx.Response | None:
         raise
 
 
-async def pages(regions: Regions, call: Call, token: str, limits: Limits | None = None) -> AsyncGenerator[dict[str, Any], None]:
+async def pages(regions: Regions, call: Call, token: str, limits: Limits | None = None) -> AsyncGenerator[dict[str, Any]]:
     """Yields each body, and passes `next` as the parameter `token`. Without `limits`, the timeout restarts for each page."""
     while True:
         page = (await regions.send(call, limits)).json()
@@ -32,7 +32,7 @@ async def pages(regions: Regions, call: Call, token: str, limits: Limits | None 
         call.query[token] = page["next"]
 
 
-async def stream(regions: Regions, call: Call, limit: float) -> AsyncGenerator[Any, None]:
+async def stream(regions: Regions, call: Call, limit: float) -> AsyncGenerator[Any]:
     """Yields up to `limit` lines of JSON. After a lost connection, continues from the last cursor, if the route has cursors."""
     io, cancellation = regions.pool.io, Limits(cancel=call.options.get("cancel"))
     while limit > 0:

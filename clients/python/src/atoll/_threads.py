@@ -7,11 +7,10 @@ import contextvars
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future, wait
-from typing import Any, TypeVar
+from typing import Any
 
 from ._call import Limits
 
-T = TypeVar("T")
 CANCEL_POLL_SECONDS = 0.02
 
 
@@ -19,7 +18,7 @@ class Threads:
     def __init__(self) -> None:
         self._running: set[Future[Any]] = set()
 
-    def start(self, work: Callable[[], T]) -> Future[T]:
+    def start[T](self, work: Callable[[], T]) -> Future[T]:
         future: Future[T] = Future()
 
         def run() -> None:
@@ -33,7 +32,7 @@ class Threads:
         future.add_done_callback(self._running.discard)
         return future
 
-    def interruptible(self, work: Callable[[], T], limits: Limits, discard: Callable[[T], None]) -> T:
+    def interruptible[T](self, work: Callable[[], T], limits: Limits, discard: Callable[[T], None]) -> T:
         """A blocking socket call cannot be interrupted, so with limits it runs in a thread. `discard` gets a result that comes too late."""
         if limits == Limits():
             return work()

@@ -1,6 +1,6 @@
 module atoll.dev/tests/sdk/driver
 
-go 1.24
+go 1.27
 
 require atoll.dev/atoll v0.0.0
 
