@@ -31,7 +31,7 @@ TURNS = 5
 WAL_BLOCK_BYTES = 32768
 FIELDS: dict[str, object] = {f"field{i}": f"value {i}" for i in range(10)}
 # The nth request of each operation. Later operations use the keys of earlier ones.
-OPERATIONS: dict[str, Callable[["Store", int], None]] = {
+OPERATIONS: dict[str, Callable[[Store, int], None]] = {
     "Register, new key": lambda store, n: store.request("PUT", "pages", n, f"{n:098}"),
     "Register, overwrite": lambda store, n: store.request("PUT", "pages", n, f"{-n - 1:098}"),
     "Register, GET": lambda store, n: store.request("GET", "pages", n),
@@ -80,7 +80,7 @@ def main() -> None:
         sys.exit(f"guard: more expensive than the baseline: {'; '.join(regressions)}")
 
 
-def measure(stores: list["Store"], requests: int) -> Iterator[tuple[str, str, float, float]]:
+def measure(stores: list[Store], requests: int) -> Iterator[tuple[str, str, float, float]]:
     """Yields an operation, a unit, and the cost of one request in each of the two stores."""
     for name, operation in OPERATIONS.items():
         totals = [[store.totals()] for store in stores]

@@ -14,7 +14,7 @@ from pathlib import Path
 
 # The Python package's types depend on httpx's.
 PYTHON_TOOLS = ["ruff==0.17.8", "mypy==2.5.0", "httpx==0.29.0"]
-OXLINT = "oxlint@1.99.0"
+OXLINT = "oxlint@1.101.0"
 TYPESCRIPT = "typescript@7.1.2"
 SETTINGS = Path("scripts/lint")
 CACHE = Path.home() / ".cache/atoll/lint"
@@ -67,7 +67,7 @@ def language_of(path: Path) -> str | None:
 
 def python_tools() -> Path:
     """The directory that has their programs."""
-    environment = CACHE / "-".join(PYTHON_TOOLS).replace("==", "-")
+    environment = CACHE / "-".join([sys.implementation.cache_tag, *PYTHON_TOOLS]).replace("==", "-")
     if not (environment / ".complete").exists():
         subprocess.run([sys.executable, "-m", "venv", "--clear", environment], check=True)
         subprocess.run([environment / "bin/pip", "install", "--quiet", "--disable-pip-version-check", *PYTHON_TOOLS], check=True)

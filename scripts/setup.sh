@@ -2,7 +2,8 @@
 # Checks for what a build needs beside Rust, and installs what is missing on Debian and Ubuntu.
 #
 # Needed: clang and clang++ (RocksDB), libclang with its headers (bindgen), cc (Rust's linker).
-# Wanted: python3 with venv, shellcheck (`make verify`), Node.js with npm (`make verify`, `make test`), iso-codes (the demo's data; it falls back on a small sample).
+# Wanted: shellcheck (`make verify`), iso-codes (the demo's data; it falls back on a small sample).
+# `make verify` and `make test` need Python 3.15 with venv, and Node.js 26 with npm. Debian's are too old, so this script only reports them.
 # `make verify` also uses cargo-deny, which this script does not install.
 # Near-instant when everything is there. `--verbose` says so, and tries wanted packages again.
 # `--install PACKAGE...` installs only the named Debian packages, or fails.
@@ -14,9 +15,10 @@ verbose=${1:-}
 
 main() {
     check_rust
+    report_runtimes
     if [ -z "$(needs)" ] && { [ -z "$(wants)" ] || already_tried; }; then
         report_wants
-        [ -z "$verbose" ] || echo "setup: all required packages are installed."
+        [ -z "$verbose" ] || echo "setup: all required system packages are installed."
         return
     fi
     if can_install; then
@@ -40,11 +42,7 @@ needs() {
 
 # What is missing and only wanted: names of Debian packages.
 wants() {
-    has python3 || echo python3
-    python3 -c 'import ensurepip' 2>/dev/null || echo python3-venv
     has shellcheck || echo shellcheck
-    has node || echo nodejs
-    has npm || echo npm
     [ -r "$iso_codes" ] || [ "$(uname)" = Darwin ] || echo iso-codes
 }
 
@@ -70,7 +68,15 @@ has_libclang() {
     return 1
 }
 
-# Rust is the one thing that is not installed here: how is the user's choice.
+# A dev build and the demo work without these.
+report_runtimes() {
+    python3 -c 'import ensurepip, sys; sys.exit(sys.version_info < (3, 15))' 2>/dev/null ||
+        echo "setup: tests, checks and packaging need Python 3.15 or newer as python3, with venv: https://www.python.org/downloads" >&2
+    { has npm && node -e 'process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)' 2>/dev/null; } ||
+        echo "setup: tests, checks and PGO builds need Node.js 26 or newer, with npm: https://nodejs.org" >&2
+}
+
+# Rust is not installed here: how is the user's choice.
 check_rust() {
     wanted=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)
     if ! has cargo || ! has rustc; then
@@ -136,11 +142,11 @@ advise() {
     needs | sed 's/^/  - /'
     cat <<'END'
 Install the missing packages, then run the same command again:
-  Debian, Ubuntu   sudo apt-get install clang libclang-dev python3 python3-venv shellcheck nodejs npm iso-codes
-  Fedora           sudo dnf install gcc-c++ clang clang-devel python3 ShellCheck nodejs npm iso-codes
+  Debian, Ubuntu   sudo apt-get install clang libclang-dev shellcheck iso-codes
+  Fedora           sudo dnf install gcc-c++ clang clang-devel ShellCheck iso-codes
   macOS            xcode-select --install
 On other systems, install matching versions of clang, clang++ and libclang. If libclang is in an unusual place, set
-LIBCLANG_PATH to its directory. python3, shellcheck and Node.js are used by `make verify` and `make test`; iso-codes is the demo's data set.
+LIBCLANG_PATH to its directory. shellcheck is used by `make verify`; iso-codes is the demo's data set.
 `make verify` also uses cargo-deny: install it, or install micromamba to have it downloaded (x86-64 Linux).
 END
 }

@@ -92,7 +92,7 @@ def print_table(table: dict[str, dict[str, str]]) -> None:
     widths = [max(map(len, cells)) for cells in zip(*rows, strict=True)]
     rows.insert(1, ["-" * width for width in widths])
     for cells in rows:
-        print("|", " | ".join(map(str.ljust, cells, widths)), "|")
+        print("|", " | ".join(map(str.ljust, cells, widths, strict=True)), "|")
 
 
 def parse_arguments() -> argparse.Namespace:

@@ -83,7 +83,7 @@ class Server:
         self.query(f"SELECT pglogical.create_node('{name}', '{self.dsn}')")
         self.query("SELECT pglogical.replication_set_add_table('default', 'pages')")
 
-    def subscribe(self, source: "Server", copy: bool) -> None:
+    def subscribe(self, source: Server, copy: bool) -> None:
         self.query(f"SELECT pglogical.create_subscription('peer', '{source.dsn}', synchronize_data := {copy}, forward_origins := '{{}}')")
         wait("the subscription", lambda: self.query("SELECT status FROM pglogical.show_subscription_status()") == "replicating", 900)
 

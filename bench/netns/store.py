@@ -38,7 +38,7 @@ class Store:
         for node in nodes:
             wait(f"{node.name} to start", partial(self._is_formed, node), interval=0.5)
 
-    def _is_formed(self, node: "Node") -> bool:
+    def _is_formed(self, node: Node) -> bool:
         status = node.status()
         if len(status.get("vector", ())) < len(self.regions) or status["level"].get("next"):
             return False

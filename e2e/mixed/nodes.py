@@ -63,7 +63,7 @@ class Node:
         self.program = Path()  # the one that it was last started with
         self._process: subprocess.Popen[bytes] | None = None
 
-    def configure(self, region_nodes: list["Node"], endpoints: dict[str, list[str]], topology: dict[str, str] | None = None) -> None:
+    def configure(self, region_nodes: list[Node], endpoints: dict[str, list[str]], topology: dict[str, str] | None = None) -> None:
         """Writes the one file that both versions start with; `endpoints` are those of all regions."""
         config: dict[str, object] = {
             "store": {"name": "shop", "id": "00000000000000aa"},

@@ -4,7 +4,8 @@
 set -eu
 cd "$(dirname "$0")/../.."
 cache=$HOME/.cache/atoll
-sdks=$cache/release-$1/sdks
+# An environment works only with the Python that created it.
+sdks=$cache/release-$1/sdks-$(python3 -c 'import sys; print(sys.implementation.cache_tag)')
 
 if [ ! -e "$sdks/.complete" ]; then
     mkdir -p "$sdks"

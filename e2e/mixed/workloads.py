@@ -6,14 +6,13 @@ import time
 import uuid
 from collections.abc import Callable
 from http import HTTPStatus
-from typing import Any, TypeVar
+from typing import Any
 
 from nodes import OWN_COPY, Node, RequestError, key_path
 from resp import redis
 from writers import PAUSE_SECONDS, RETRY_SECONDS
 
 LEVEL = 9
-T = TypeVar("T")
 REDIS_COMMANDS = [
     *("SET string {n}", "APPEND string {n}", "SETRANGE string {n} x", "GETDEL string", "INCRBYFLOAT float 0.{n}", "SETBIT bits {n} 1"),
     *("HSET hash f{n} {n}", "HINCRBY hash count {n}", "HDEL hash f{n}", "EXPIRE hash 86400", "PERSIST hash"),
@@ -104,7 +103,7 @@ def definite_response(node: Node, method: str, path: str, body: object, headers:
     return status, json.loads(text)
 
 
-def retry(region: list[Node], attempt: Callable[[Node], T]) -> T:
+def retry[T](region: list[Node], attempt: Callable[[Node], T]) -> T:
     deadline = time.monotonic() + RETRY_SECONDS
     while True:
         try:
