@@ -319,11 +319,11 @@ nightly-large-keys:
 nightly-properties:
 	PROPTEST_RNG_SEED=$(shell date +%s) $(CARGO_TEST) $(addprefix --package atoll-,core features node-couch node-data replication store)
 
-# Needs Go, Maven, and Java 17 or newer.
+# Needs Go 1.27, Maven 3.10 and Java 25, or newer.
 nightly-frameworks:
 	FRAMEWORKS="$(or $(FRAMEWORKS),all)" $(MAKE) --no-print-directory clients ONLY=redis-frameworks
 
-# Needs Maven, and Java 21 or newer.
+# Needs Maven 3.10 and Java 25, or newer.
 nightly-keycloak: build
 	tests/features/console/keycloak "$(CARGO_TARGET_DIR)/debug/atoll"
 

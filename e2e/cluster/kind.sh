@@ -29,7 +29,7 @@ main() {
 }
 
 needs() {
-    command -v go >/dev/null || { echo "needs: Go 1.21 or newer, to build kind: https://go.dev/dl"; return 1; }
+    command -v go >/dev/null || { echo "needs: Go 1.27 or newer, to build kind: https://go.dev/dl"; return 1; }
     ! docker_answers || return 0
     "$here/local.sh" needs || { echo "needs: or a running Docker daemon"; return 1; }
     local missing

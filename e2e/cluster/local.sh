@@ -40,7 +40,7 @@ main() {
 needs() {
     [ "$(uname -s)" = Linux ] || { echo "needs: Linux"; return 1; }
     [ "$(id -u)" = 0 ] || { echo "needs: root (to create namespaces, mounts and networks)"; return 1; }
-    command -v go >/dev/null || { echo "needs: Go 1.21 or newer, to build Kubernetes: https://go.dev/dl"; return 1; }
+    command -v go >/dev/null || { echo "needs: Go 1.27 or newer, to build Kubernetes: https://go.dev/dl"; return 1; }
     local missing
     missing=$(packages)
     if [ -n "$missing" ] && command -v apt-get >/dev/null; then

@@ -1,6 +1,6 @@
 module atoll.dev/telemetry/collector
 
-go 1.26.8
+go 1.27
 
 require (
 	go.opentelemetry.io/collector/component v1.60.0

@@ -1,6 +1,6 @@
 module atoll.dev/tests/compat/couchdb-sdks
 
-go 1.24
+go 1.27
 
 require github.com/go-kivik/kivik/v4 v4.5.2
 

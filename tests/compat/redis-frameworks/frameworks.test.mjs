@@ -71,7 +71,7 @@ const table = [["Framework", ...SCENARIOS.map(({ column }) => column)], Array(1 
 process.setMaxListeners(0);
 for (const key of SELECTED) {
   const framework = FRAMEWORKS[key] ?? assert.fail(`unknown framework "${key}". Choose from: all ${Object.keys(FRAMEWORKS).join(" ")}`);
-  const options = needs(framework.installed, { advice: "install Go, Maven and JDK 17 or newer, and run `make nightly-frameworks`" });
+  const options = needs(framework.installed, { advice: "install Go 1.27, Maven 3.10 and JDK 25, and run `make nightly-frameworks`" });
   const row = [framework.name, ...SCENARIOS.map(() => "")];
   table.push(row);
   for (const [index, { fact, run }] of SCENARIOS.slice(0, framework.queue ? undefined : 1).entries()) {
