@@ -22,6 +22,7 @@ jobs:
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
       - uses: ./.github/actions/rust
+      - uses: ./.github/actions/python
       - name: Enable profile-guided optimisation
         if: runner.os == 'Linux' && runner.arch == 'X64'
         run: echo PGO=1 >> "$GITHUB_ENV"

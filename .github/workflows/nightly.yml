@@ -22,6 +22,8 @@ jobs:
         with:
           fetch-depth: 0 # `make mixed` builds earlier releases
       - uses: ./.github/actions/tools
+      - if: matrix.target == 'nightly-frameworks' || matrix.target == 'nightly-keycloak'
+        uses: ./.github/actions/java
       - run: make nightly NIGHTLY=${{ matrix.target }}
       - if: failure() || cancelled()
         uses: ./.github/actions/logs
