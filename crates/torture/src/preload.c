@@ -7,11 +7,11 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-enum { STEP_MS = 10 };
+constexpr long STEP_MS = 10;
 
-static long sync_delay_ms(void) {
+static long sync_delay_ms() {
     const char *path = getenv("TORTURE_SYNC_DELAY_FILE");
-    FILE *file = path ? fopen(path, "re") : NULL;
+    FILE *file = path ? fopen(path, "re") : nullptr;
     long delay = 0;
     if (file) {
         if (fscanf(file, "%ld", &delay) != 1) delay = 0;
