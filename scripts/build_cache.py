@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import TypedDict
 
 RECORD = "build-cache.json"
-FINGERPRINTS = ["debug/.fingerprint/atoll-*", "bench/debug/.fingerprint/atoll-*"]
+FINGERPRINTS = ["debug/build/atoll*/*/fingerprint", "bench/debug/build/atoll*/*/fingerprint"]
 # Cargo does not notice that this path has changed.
 CLONE_PATH = b'env!("CARGO_MANIFEST_DIR")'
 
