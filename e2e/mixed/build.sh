@@ -4,7 +4,7 @@
 #
 # The release's own crates are not optimised, except with `thin`, which builds like `make binary PROFILE=thin`.
 #
-# Dependencies, RocksDB among them, come from the current build directory, so the old commit gets today's profiles. Its own
+# Unchanged dependencies, RocksDB among them, come from the current build directory, so the old commit gets today's profiles. Its own
 # crates may have the names and versions of today's, and get settings of their own: cargo then keeps their artifacts apart.
 set -eu
 cd "$(dirname "$0")/../.."
@@ -27,6 +27,10 @@ if [ ! -x "$cache/atoll" ]; then
     }
     mkdir -p "$cache/source"
     git archive "$commit" | tar -x -C "$cache/source"
+    # With today's compiler, the futures of some releases exceed the default limit.
+    for root in "$cache/source/crates"/*/src/lib.rs "$cache/source/crates"/*/src/main.rs; do
+        { echo '#![recursion_limit = "256"]' && grep -v '^#!\[recursion_limit' "$root"; } >"$root.new" && mv "$root.new" "$root"
+    done
     # 0.1.0 and 0.2.0 both call their crates 0.1.0. With the times of its commit, cargo would take those of the other for these.
     find "$cache/source/crates" -type f -exec touch {} +
     { git show "$commit:Cargo.toml" | sed "${profiles}d" && sed -n "${profiles}p" Cargo.toml; } >"$cache/source/Cargo.toml"

@@ -110,7 +110,7 @@ pub fn read(kind: TokenKind, store: StoreId, text: &str) -> Result<VersionVector
         return Err(InvalidToken::Damaged);
     }
     let number = |bytes: &[u8]| bytes.try_into().map(u64::from_be_bytes).unwrap_or_default();
-    let components = body.chunks_exact(16);
+    let (components, _) = body.as_chunks::<16>();
     let mut vector = VersionVector::new();
     for component in components {
         vector.raise(Dot {

@@ -115,7 +115,7 @@ impl Incoming {
                 "_deleted" if matches!(value, "true" | "false" | "null") => {
                     edit.is_deleted = value == "true";
                 }
-                "_revisions" => revisions = Some(value).filter(|_| is_replicated),
+                "_revisions" => revisions = is_replicated.then_some(value),
                 "_attachments" => attachments = Some(value),
                 "_id" | "_rev" | "_revs_info" | "_conflicts" | "_deleted_conflicts"
                 | "_local_seq" => {}

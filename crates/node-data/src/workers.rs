@@ -94,7 +94,6 @@ impl Data {
     }
 
     /// Returns a blocking function that ends all idle workers, and does not keep the node alive.
-    #[must_use]
     pub fn worker_trimmer(&self) -> Box<dyn Fn() + Send> {
         let processes = Arc::downgrade(&self.0.workers.processes);
         Box::new(move || {

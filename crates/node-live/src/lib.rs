@@ -5,6 +5,8 @@
 //! | [`handshake`], [`credentials`], [`socket`], [`close`] | one connection: frames, bounds, why it ends |
 //! | [`conversation`], [`message`] | what y-websocket and Hocuspocus say on it |
 //! | [`rooms`], [`room`], [`outbox`], [`cursors`] | one open text: its writes, and who hears what |
+// Proving that a connection's future is `Send` descends through the write path into openraft.
+#![recursion_limit = "256"]
 #![allow(
     missing_docs,
     reason = "what is public here is for the other crates of a node"

@@ -163,7 +163,7 @@ impl Redis {
         places: &Arc<Semaphore>,
         killed: &CancellationToken,
     ) {
-        for id in 1_usize.. {
+        for id in 1..=usize::MAX {
             let Ok(mut stream) = listener.accept().await else {
                 tokio::time::sleep(ACCEPT_PAUSE).await;
                 continue;

@@ -110,7 +110,6 @@ impl Running {
     }
 
     /// Returns a blocking function that ends all idle worker processes.
-    #[must_use]
     pub fn worker_trimmer(&self) -> Box<dyn Fn() + Send> {
         self.data.worker_trimmer()
     }

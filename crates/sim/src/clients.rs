@@ -298,12 +298,7 @@ impl World {
                 }
                 self.trace(|_| format!("r{place} refuses client {client}: {rejection}"));
             }
-            Ok(Written {
-                entry,
-                session,
-                repeats: _,
-                ..
-            }) => {
+            Ok(Written { entry, session, .. }) => {
                 self.clients[client].session.merge(&session);
                 if let Some((dot, _)) = entry {
                     self.report.acknowledged += 1;

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use atoll_api::http::media_type;
 use bytes::Bytes;
 use rand::rngs::SmallRng;
-use rand::{Rng as _, RngCore as _};
+use rand::{Rng as _, RngExt as _};
 
 /// What one connection sends.
 #[derive(Clone, Debug)]

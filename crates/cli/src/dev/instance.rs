@@ -89,7 +89,7 @@ pub(super) async fn reload(instances: &mut [Instance], paths: &[PathBuf]) -> Res
         match Box::pin(running.apply(new)).await {
             Ok(summary) => output::line(&format!("{label}{summary}")),
             Err(failure) => {
-                failure.during(format!("{label}{RELOAD_FAILED}")).report();
+                let _ = failure.during(format!("{label}{RELOAD_FAILED}")).report();
             }
         }
     }

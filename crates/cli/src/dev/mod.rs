@@ -104,7 +104,7 @@ async fn serve(settings: &Settings, instances: &mut Vec<Instance>) -> Result<(),
     while signals.next().await == Signal::Reload {
         let reloaded = Box::pin(instance::reload(instances, &settings.files)).await;
         if let Err(failure) = reloaded.and(control::rewrite(&control_entry(instances))) {
-            failure.report();
+            let _ = failure.report();
         }
     }
     output::note("Stopping.");

@@ -48,7 +48,7 @@ pub(crate) enum Framing {
 }
 
 /// What spreadsheets put between cells.
-const SEPARATORS: [u8; 3] = [b',', b';', b'\t'];
+const SEPARATORS: [u8; 3] = *b",;\t";
 
 impl Framing {
     /// Of a file that begins so: with at least two lines, if they are not too long.

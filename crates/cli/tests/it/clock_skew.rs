@@ -15,7 +15,7 @@ use crate::support::{changes, equal, until};
 use atoll_api::http::{ClockState, Reason, Receipt};
 use atoll_client::{Client, ClientError, Content, ReadOptions, WriteOptions};
 use atoll_testkit::Port;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 use reqwest::StatusCode;
 use serde_json::json;
 

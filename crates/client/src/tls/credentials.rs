@@ -257,6 +257,10 @@ impl Material {
         names: &Names,
         must_name: Option<&CertificateName>,
     ) -> Result<Material, TlsError> {
+        #[expect(
+            deprecated,
+            reason = "ring, the only TLS provider here, lacks post-quantum key exchange"
+        )]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let Roots {
             roots,

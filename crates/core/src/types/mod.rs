@@ -212,7 +212,6 @@ pub fn siblings(lens: &Lens<'_>, slots: &[(Path, Slot)]) -> Vec<Sibling> {
 }
 
 /// What an operation wrote, step by step. `dot` is that of its versions.
-#[must_use]
 pub fn describe(data_type: DataType, operation: &Arc<Operation>, dot: Dot) -> Steps {
     let steps = || -> Steps { with_rules!(data_type, T => T::describe(operation, dot)) };
     written::with_discounts(operation, steps)

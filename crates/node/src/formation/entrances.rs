@@ -121,12 +121,12 @@ async fn introduce_to(
     State(me): State<Introduction>,
     caller: Option<Extension<Caller>>,
     belonging: Option<Extension<NodeTls>>,
-) -> Result<Json<Introduction>, (StatusCode, Json<Problem>)> {
+) -> Result<Json<Introduction>, (StatusCode, Json<Box<Problem>>)> {
     if let (Some(Extension(caller)), Some(Extension(tls))) = (caller, belonging) {
         let may = caller.may(Matter::Region, &tls.belonging());
         may.map_err(|denied| {
             denied.note(&caller, &tls);
-            (StatusCode::FORBIDDEN, Json(*Refused::from(denied).0))
+            (StatusCode::FORBIDDEN, Json(Refused::from(denied).0))
         })?;
     }
     Ok(Json(me))

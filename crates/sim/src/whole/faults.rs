@@ -344,8 +344,8 @@ impl Torment<'_> {
         for (_, end) in ends {
             self.end(end);
         }
-        for place in 0..self.machines.len() {
-            self.machines[place].cut_power_after(u64::MAX);
+        for machine in &mut self.machines {
+            machine.cut_power_after(u64::MAX);
         }
     }
 }

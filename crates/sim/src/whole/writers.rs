@@ -56,7 +56,7 @@ impl Writer {
     /// Writes until the schedule ends.
     pub(super) async fn run(mut self) {
         let mut mine: Vec<String> = Vec::new();
-        for n in 0_u64.. {
+        for n in 0..=u64::MAX {
             tokio::time::sleep(self.dice.ms(50, 700)).await;
             if self.tally.is_paused.get() {
                 continue;

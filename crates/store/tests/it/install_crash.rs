@@ -128,7 +128,7 @@ fn child() {
         }
         Err(error) => panic!("{error}"),
     }
-    for round in next.. {
+    for round in next..=u64::MAX {
         let mut sender = sender(round);
         let mut installer = Installer::begin(engine.clone()).unwrap();
         while let Some(chunk) = sender.chunk(installer.next()).unwrap() {

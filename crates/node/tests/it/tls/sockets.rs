@@ -25,7 +25,12 @@ async fn connect(site: &Site, shown: Option<&Issued>) -> Result<Socket, Error> {
     roots
         .add(CertificateDer::from_pem_slice(site.authority.pem().as_bytes()).unwrap())
         .unwrap();
-    let config = ClientConfig::builder().with_root_certificates(roots);
+    #[expect(deprecated, reason = "ring is the only TLS provider here")]
+    let provider = rustls::crypto::ring::default_provider();
+    let config = ClientConfig::builder_with_provider(provider.into())
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_root_certificates(roots);
     let config = match shown.and_then(|issued| authority::pem("", issued).identity) {
         Some((certificate, key)) => config
             .with_client_auth_cert(

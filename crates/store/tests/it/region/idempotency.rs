@@ -367,8 +367,7 @@ fn twins_are_answered_with_the_one_that_counts() {
         regions.apply(place, write(ms, keyed("once", &add(3))));
     }
     regions.settle();
-    for place in 0..2 {
-        let seat = &mut regions.seats[place];
+    for seat in &mut regions.seats[..2] {
         assert_eq!((sum(seat, "k"), remembered(seat)), (3, 2));
         let again = ask(seat, 30, "once", &add(3)).unwrap();
         assert_eq!(again.entry.unwrap().0, Dot::new(identity(1).replica, 1));

@@ -326,24 +326,14 @@ fn declared_topologies_declared_apart_come_out_the_same_everywhere() {
     declare(&mut all, 0, declared_topology(1, &[0, 1, 2])).unwrap();
     let winner = declare(&mut all, 1, declared_topology(1, &[2, 1, 0])).unwrap();
     all.settle();
-    for place in 0..3 {
-        let agreed = all.seats[place]
-            .region()
-            .catalog()
-            .declared_topology
-            .clone()
-            .unwrap();
+    for seat in &mut all.seats[..3] {
+        let agreed = seat.region().catalog().declared_topology.clone().unwrap();
         assert_eq!(
             (agreed.dot, agreed.declared_topology),
             (winner, declared_topology(1, &[2, 1, 0]))
         );
-        all.seats[place].restart();
-        let kept = all.seats[place]
-            .region()
-            .catalog()
-            .declared_topology
-            .clone()
-            .unwrap();
+        seat.restart();
+        let kept = seat.region().catalog().declared_topology.clone().unwrap();
         assert_eq!(kept.dot, winner, "after a restart");
     }
     let refused = declare(&mut all, 2, declared_topology(1, &[0, 1, 2]));

@@ -15,9 +15,9 @@ use super::regions::Regions;
 /// Caught: no roll-back of a refused request; one that leaves the ledger, or the history.
 fn what_is_refused_leaves_no_trace(history: &History) -> Result<(), TestCaseError> {
     let regions = play(history);
-    for place in 0..REGIONS {
+    for (place, commands) in regions.commands[..REGIONS].iter().enumerate() {
         let mut seats = [0, 1].map(|_| Seat::new(Kind::Memory, &identity(place)));
-        for command in &regions.commands[place] {
+        for command in commands {
             let outcomes = seats[0].apply(std::slice::from_ref(command)).outcomes;
             let accepted = accepted(command, &outcomes[0]);
             let again = seats[1].apply(std::slice::from_ref(&accepted)).outcomes;
