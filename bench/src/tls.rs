@@ -6,9 +6,10 @@ use anyhow::Result;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
+use tokio_rustls::rustls::client::WantsClientCert;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use tokio_rustls::rustls::{ClientConfig, RootCertStore};
+use tokio_rustls::rustls::{ClientConfig, ConfigBuilder, RootCertStore};
 
 use crate::process::Process;
 use crate::site::{HOST, Site};
@@ -29,12 +30,10 @@ impl Credentials {
             .args(["certificates.sh", store_id, "-/admin"])
             .args(nodes);
         Process::start(command)?.finish().await?;
-        let config = ClientConfig::builder()
-            .with_root_certificates(roots(site)?)
-            .with_client_auth_cert(
-                vec![CertificateDer::from_pem_file(site.path("admin.crt"))?],
-                PrivateKeyDer::from_pem_file(site.path("admin.key"))?,
-            )?;
+        let config = trusting(site)?.with_client_auth_cert(
+            vec![CertificateDer::from_pem_file(site.path("admin.crt"))?],
+            PrivateKeyDer::from_pem_file(site.path("admin.key"))?,
+        )?;
         Ok(Self {
             connector: Arc::new(config).into(),
             authorization: None,
@@ -43,9 +42,7 @@ impl Credentials {
 
     /// For a client without a certificate.
     pub(crate) fn client(site: &Site, token: Option<&str>) -> Result<Self> {
-        let config = ClientConfig::builder()
-            .with_root_certificates(roots(site)?)
-            .with_no_client_auth();
+        let config = trusting(site)?.with_no_client_auth();
         Ok(Self {
             connector: Arc::new(config).into(),
             authorization: token.map(|token| format!("Bearer {token}")),
@@ -57,6 +54,14 @@ impl Credentials {
         let connecting = Box::pin(self.connector.connect(ServerName::try_from(HOST)?, stream));
         Ok(Box::new(connecting.await?))
     }
+}
+
+fn trusting(site: &Site) -> Result<ConfigBuilder<ClientConfig, WantsClientCert>> {
+    #[expect(deprecated, reason = "Atoll also uses ring")]
+    let provider = tokio_rustls::rustls::crypto::ring::default_provider();
+    Ok(ClientConfig::builder_with_provider(provider.into())
+        .with_safe_default_protocol_versions()?
+        .with_root_certificates(roots(site)?))
 }
 
 fn roots(site: &Site) -> Result<RootCertStore> {
