@@ -7,7 +7,7 @@ images=$TOOLS/images
 
 main() {
     mkdir -p "$images"
-    [ "$images/pause" -nt "$here/programs/pause.c" ] || cc -std=gnu23 -static -Os -s -o "$images/pause" "$here/programs/pause.c"
+    [ "$images/pause" -nt "$here/programs/pause.c" ] || cc -std=gnu2x -static -Os -s -o "$images/pause" "$here/programs/pause.c"
     image pause --program "$images/pause=/pause"
     image coredns --program "$TOOLS/bin/coredns=/coredns"
     image volumes --program "$TOOLS/bin/local-path-provisioner=/volumes"

@@ -30,7 +30,7 @@ def main() -> None:
     with contextlib.ExitStack() as running:
         directory = Path(running.enter_context(tempfile.TemporaryDirectory(prefix="atoll-memory-")))
         library, delay = directory / "preload.so", directory / "sync-delay"
-        subprocess.run(["cc", "-std=gnu23", "-shared", "-fPIC", "-o", library, PRELOAD], check=True)
+        subprocess.run(["cc", "-std=gnu2x", "-shared", "-fPIC", "-o", library, PRELOAD], check=True)
         nodes = configure(directory, free_ports(NAMES), options.cgroup)
         for node in nodes:
             node.environment = {"LD_PRELOAD": str(library), "TORTURE_SYNC_DELAY_FILE": str(delay)}

@@ -23,7 +23,7 @@ impl Preload {
         let (source, library) = (directory.join("preload.c"), directory.join("preload.so"));
         fs::write(&source, include_str!("preload.c"))?;
         let status = Command::new("cc")
-            .args(["-std=gnu23", "-shared", "-fPIC", "-o"])
+            .args(["-std=gnu2x", "-shared", "-fPIC", "-o"])
             .args([&library, &source])
             .status()
             .context("cannot run the C compiler `cc`")?;
