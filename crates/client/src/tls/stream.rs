@@ -10,7 +10,7 @@ use std::fmt;
 use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
 use hyper_util::client::legacy;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -21,11 +21,15 @@ use crate::network::Stream;
 /// Room for what is read only for the alert before it.
 const SCRATCH_BYTES: usize = 64;
 
+type Inner = tokio_rustls::client::TlsStream<Stream>;
+
 /// A client's connection by TLS.
 pub struct TlsStream {
-    inner: tokio_rustls::client::TlsStream<Stream>,
+    inner: Inner,
     ended: Ended,
     is_heard: bool,
+    /// Held back until the peer's alert could be read.
+    write_error: Option<io::Error>,
 }
 
 /// Why TLS ended a connection, once it did.
@@ -50,11 +54,12 @@ impl Ended {
 }
 
 impl TlsStream {
-    pub(crate) fn new(inner: tokio_rustls::client::TlsStream<Stream>) -> Self {
+    pub(crate) fn new(inner: Inner) -> Self {
         TlsStream {
             inner,
             ended: Ended::default(),
             is_heard: false,
+            write_error: None,
         }
     }
 
@@ -70,25 +75,31 @@ impl TlsStream {
         error
     }
 
-    /// What came of a write; where it failed before anything was heard, why.
-    fn written<T>(
+    /// Runs a write operation. If it fails before anything was received, waits for the alert or the end of the stream.
+    fn write<T>(
         &mut self,
         context: &mut Context<'_>,
-        written: Poll<io::Result<T>>,
+        operation: impl FnOnce(Pin<&mut Inner>, &mut Context<'_>) -> Poll<io::Result<T>>,
     ) -> Poll<io::Result<T>> {
-        let Poll::Ready(Err(error)) = written else {
-            return written;
+        let mut error = match self.write_error.take() {
+            Some(error) => error,
+            None => match ready!(operation(Pin::new(&mut self.inner), context)) {
+                Ok(result) => return Poll::Ready(Ok(result)),
+                Err(error) => error,
+            },
         };
-        let mut scratch = [0; SCRATCH_BYTES];
-        let mut scratch = ReadBuf::new(&mut scratch);
-        let error = if self.is_heard {
-            error
-        } else {
-            match Pin::new(&mut self.inner).poll_read(context, &mut scratch) {
-                Poll::Ready(Err(told)) if TlsFault::in_chain(&told).is_some() => told,
-                _ => error,
+        if !self.is_heard {
+            let mut scratch = [0; SCRATCH_BYTES];
+            match Pin::new(&mut self.inner).poll_read(context, &mut ReadBuf::new(&mut scratch)) {
+                Poll::Ready(Err(alert)) if TlsFault::in_chain(&alert).is_some() => error = alert,
+                Poll::Ready(_) => {}
+                // The runtime may not have noticed yet that the broken connection is readable.
+                Poll::Pending => {
+                    self.write_error = Some(error);
+                    return Poll::Pending;
+                }
             }
-        };
+        }
         Poll::Ready(Err(self.noted(error)))
     }
 }
@@ -120,8 +131,7 @@ impl AsyncWrite for TlsStream {
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        let written = Pin::new(&mut self.inner).poll_write(context, bytes);
-        self.written(context, written)
+        self.write(context, |inner, context| inner.poll_write(context, bytes))
     }
 
     fn poll_write_vectored(
@@ -129,8 +139,9 @@ impl AsyncWrite for TlsStream {
         context: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let written = Pin::new(&mut self.inner).poll_write_vectored(context, slices);
-        self.written(context, written)
+        self.write(context, |inner, context| {
+            inner.poll_write_vectored(context, slices)
+        })
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -138,12 +149,10 @@ impl AsyncWrite for TlsStream {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let flushed = Pin::new(&mut self.inner).poll_flush(context);
-        self.written(context, flushed)
+        self.write(context, |inner, context| inner.poll_flush(context))
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let closed = Pin::new(&mut self.inner).poll_shutdown(context);
-        self.written(context, closed)
+        self.write(context, |inner, context| inner.poll_shutdown(context))
     }
 }
