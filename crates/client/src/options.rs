@@ -111,7 +111,7 @@ fn set(
 }
 
 pub(crate) fn to_value(header: &'static str, value: &str) -> Result<HeaderValue, ClientError> {
-    HeaderValue::from_str(value).map_err(|_| ClientError::InvalidHeader { header })
+    HeaderValue::from_bytes(value.as_bytes()).map_err(|_| ClientError::InvalidHeader { header })
 }
 
 /// A server takes at least a millisecond.

@@ -48,9 +48,7 @@ pub(super) fn whole(status: u16, media_type: &str, body: impl Into<Body>) -> Res
     *response.status_mut() = StatusCode::from_u16(status).unwrap_or_default();
     response.headers_mut().insert(
         CONTENT_TYPE,
-        media_type
-            .parse()
-            .unwrap_or(HeaderValue::from_static(BYTES)),
+        HeaderValue::from_bytes(media_type.as_bytes()).unwrap_or(HeaderValue::from_static(BYTES)),
     );
     response
 }

@@ -73,7 +73,7 @@ fn serialized(status: StatusCode, text: serde_json::Result<Vec<u8>>) -> Answer {
 pub(crate) fn value(value: atoll_core::Value) -> Response {
     let media = match &value.media {
         None => Ok(HeaderValue::from_static(media_type::JSON)),
-        Some(media) => HeaderValue::try_from(&**media),
+        Some(media) => HeaderValue::from_bytes(media.as_bytes()),
     };
     let mut response = Response::new(Body::from(value.data));
     let headers = response.headers_mut();

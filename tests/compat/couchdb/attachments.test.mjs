@@ -38,3 +38,10 @@ test("many at once, in both regions, all arrive", async () => {
   await store.settle();
   for (const [, id, data] of all) await Promise.all(store.regions.map((region) => has(region, id, data)));
 });
+
+test("a content type with non-ASCII characters is returned as UTF-8", async () => {
+  const type = 'application/pdf; name="Größe.pdf"';
+  await call("PUT", store.couch("eu", "files/named"), { _attachments: { file: { content_type: type, data: "aGk=" } } });
+  const { headers } = await ask("GET", store.couch("eu", "files/named/file"));
+  assert.equal(Buffer.from(headers.get("content-type"), "latin1").toString(), type);
+});

@@ -54,7 +54,7 @@ impl Webhook {
             HeaderValue::from_static("application/cloudevents-batch+json"),
         );
         if let Some(value) = authorization {
-            let value = HeaderValue::from_str(value.trim())
+            let value = HeaderValue::from_bytes(value.trim().as_bytes())
                 .map_err(|_| Failure::usage("--to-authorization is not a valid header value"))?;
             headers.insert(AUTHORIZATION, value);
         }
