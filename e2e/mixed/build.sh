@@ -4,7 +4,7 @@
 #
 # The release's own crates are not optimised, except with `thin`, which builds like `make binary PROFILE=thin`.
 #
-# Unchanged dependencies, RocksDB among them, come from the current build directory, so the old commit gets today's profiles. Its own
+# The old commit shares the current build directory and the prebuilt RocksDB, so it gets today's profiles. Its own
 # crates may have the names and versions of today's, and get settings of their own: cargo then keeps their artifacts apart.
 set -eu
 cd "$(dirname "$0")/../.."

@@ -90,7 +90,7 @@ impl Web {
         let excludes = format!("{excludes},localhost,127.0.0.0/8,::1");
         let proxies = Matcher::builder().https(proxy.to_owned()).no(excludes);
         Web {
-            network: Network::Other(Arc::new(Proxied(proxies.build_lossy()))),
+            network: Network::Other(Arc::new(Proxied(proxies.build()))),
             ..self
         }
     }

@@ -45,7 +45,7 @@ pub(crate) fn client(mut config: Config, proxy: Option<String>) -> Result<Client
     let Some(proxy) = proxy else {
         return Ok(Client::try_from(config)?);
     };
-    let proxy = Matcher::builder().all(proxy).build_lossy();
+    let proxy = Matcher::builder().all(proxy).build();
     let proxy = proxy.intercept(&config.cluster_url);
     let proxy = proxy.ok_or(NoClient::Proxy)?;
     let mut tcp = HttpConnector::new();
