@@ -149,10 +149,10 @@ impl AsyncWrite for TlsStream {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.write(context, |inner, context| inner.poll_flush(context))
+        self.write(context, AsyncWrite::poll_flush)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.write(context, |inner, context| inner.poll_shutdown(context))
+        self.write(context, AsyncWrite::poll_shutdown)
     }
 }
