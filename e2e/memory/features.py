@@ -24,6 +24,8 @@ def indexes(shrink: int) -> Workloads:
     loose = f"/v1/collections/loose/keys/{'k' * 1024}"
     yield "putKey with an unenforced array index", first_few(web("PUT", loose, {"tags": list(range(165_000 // shrink))}), SMALL_READ)
     yield "listKeys over the elements of a long array", web("GET", "/v1/collections/loose/keys?field=/tags&count=true", also=[413])
+    selected = "/v1/collections/loose/keys?field=/tags&fields=n&etags=true&filter=%7B%22tags%22:%7B%22$exists%22:true%7D%7D&limit=10000"
+    yield "listKeys with fields and a filter over a long array", web("GET", selected, also=[413])
     yield "dropCollection with a large index", drop("loose")
     tags = [[{"collection": "paired", "key": "a", "patch": {"tags": list(range(1000 * n, 1000 * n + 1000 // shrink)), "n": n}}] for n in range(64)]
     *siblings, last = concurrently(tags)

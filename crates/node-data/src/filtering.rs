@@ -2,6 +2,7 @@
 //!
 //! The scan cannot wait for a merge function or for memory. It keeps the Documents that need either, and a second pass decides them.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use base64::Engine as _;
@@ -111,7 +112,12 @@ impl Data {
         let shown = self.run(move |_| {
             let _memory = (held, parsed);
             let lens = lens(&catalog, &collection)?;
-            keys.retain(|(_, slots)| is_match(&filter, &lens, slots));
+            // A lookup can repeat a key, and only its first item is certain to have all slots.
+            let mut verdicts = BTreeMap::<Key, bool>::new();
+            keys.retain(|(key, slots)| {
+                let verdict = verdicts.entry(key.clone());
+                *verdict.or_insert_with(|| is_match(&filter, &lens, slots))
+            });
             Ok(show(&lens, keys, filtered))
         });
         Ok((shown.await?, vector))

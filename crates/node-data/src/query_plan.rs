@@ -13,7 +13,7 @@ use atoll_core::path::{read_segment, write_segment};
 use atoll_core::selector::{Filter, IndexRanges};
 use atoll_core::{CollectionName, Key};
 use atoll_store::Catalog;
-use atoll_store::lookup::Lookup;
+use atoll_store::lookup::{Lookup, Repeats};
 use atoll_store::query::PageBounds;
 use atoll_store::records::index::Index;
 
@@ -69,6 +69,7 @@ impl Plan {
                     start,
                     limit: bounds.limit,
                     bytes_max: Some(bounds.bytes_max),
+                    repeats: Repeats::Whole,
                     now_ms: bounds.now_ms,
                     under: None,
                 },

@@ -46,6 +46,7 @@ pub(super) async fn find_keys(http: &V1, head: &Head, uri: &Uri) -> Answer {
     selection.check(http, &collection)?;
     let mut lookup = lookup(&query, http.node().catalog().collections.get(&collection))?;
     lookup.bytes_max = selection.needs_slots().then_some(ANSWER_BYTES_MAX / 2);
+    lookup.repeats = selection.repeats();
     let (answer, vector) = if let Some(filter) = &query.filter {
         let source = Source::Lookup(query.field.clone(), lookup);
         Box::pin(selection.filtered_page(http, collection, source, filter)).await?

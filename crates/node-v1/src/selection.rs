@@ -1,5 +1,7 @@
 //! What listings and lookups have in common: the filter, and the contents of each item.
 
+use std::collections::BTreeMap;
+
 use http::StatusCode;
 
 use atoll_api::http::{QueryItem, QueryPage};
@@ -10,6 +12,7 @@ use atoll_core::{CollectionName, Key, VersionVector, types};
 use atoll_node_data::{self as data, Filtered, Source};
 use atoll_node_http::depth;
 use atoll_node_http::problem::Refused;
+use atoll_store::lookup::Repeats;
 use atoll_store::query::Slots;
 
 use super::query::invalid;
@@ -31,6 +34,15 @@ impl Selection {
     /// Whether whole keys must be read.
     pub(super) fn needs_slots(&self) -> bool {
         self.values || self.etags || self.fields.is_some()
+    }
+
+    /// What [`Selection::page`] needs for each further item of a key.
+    pub(super) fn repeats(&self) -> Repeats {
+        match &self.fields {
+            Some(fields) => Repeats::Fields(fields.clone()),
+            None if self.values => Repeats::Whole,
+            None => Repeats::KeyOnly,
+        }
     }
 
     pub(super) fn check(&self, http: &V1, collection: &CollectionName) -> Result<(), Refused> {
@@ -55,8 +67,13 @@ impl Selection {
         let mut page = QueryPage::default();
         page.next = next;
         page.count = self.count.then_some(keys.len());
+        // A lookup can repeat a key, and only its first item is certain to have all slots.
+        let mut etags = BTreeMap::<Key, u128>::new();
         for (key, mut slots) in keys.into_iter().filter(|_| !self.count) {
-            let etag = self.etags.then(|| condition::tag(lens, &slots));
+            let etag: Option<u128> = self.etags.then(|| {
+                let etag = etags.entry(key.clone());
+                *etag.or_insert_with(|| condition::tag(lens, &slots))
+            });
             if self.deleted && !types::is_present(lens, &slots) {
                 slots.iter_mut().take(1).for_each(|(_, root)| root.reveal());
                 page.deleted.push(key.as_str().to_owned());

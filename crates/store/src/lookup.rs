@@ -4,17 +4,21 @@ mod backlog;
 mod derived;
 mod quota;
 mod readable;
+mod repeats;
 
 use std::cmp::Ordering;
+use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use atoll_core::selector::IndexRanges;
 use atoll_core::view::Lens;
-use atoll_core::{DataType, Key, expiry};
+use atoll_core::{DataType, Key, Path, Slot, expiry};
 
 use self::backlog::Backlog;
 use self::quota::{Quota, RowList, row_bytes};
 use self::readable::ReadableRows;
+use self::repeats::Candidate;
+pub use self::repeats::Repeats;
 use crate::engine::{Direction, Family, Read, flow};
 use crate::error::StoreError;
 use crate::query::{self, Slots};
@@ -41,6 +45,8 @@ pub struct Lookup {
     pub limit: usize,
     /// Whole documents are read up to about so many bytes; `None`: only keys are wanted.
     pub bytes_max: Option<usize>,
+    /// What the caller needs of a Document that a page returns more than once. The page returns about `bytes_max` of that.
+    pub repeats: Repeats,
     /// Keys that have expired by then are absent.
     pub now_ms: u64,
     /// Only keys that begin with one of these. Other rows are not counted, and no page starts at one.
@@ -50,7 +56,7 @@ pub struct Lookup {
 /// Keys in order of their values, and then of their own bytes.
 #[derive(Debug, Default)]
 pub struct Matches {
-    /// With their slots, if those were wanted.
+    /// With their slots, if those were wanted. A repeated key may have only [some](Repeats).
     pub keys: Vec<(Key, Slots)>,
     /// Where the next page starts.
     pub next: Option<Vec<u8>>,
@@ -71,6 +77,11 @@ fn count_rows(read: &dyn Read, index: &Index, rows: &[Vec<u8>]) {
             );
         }
     }
+}
+
+/// The memory of a slot that a page returns.
+fn item_bytes(pair: &(Path, Slot)) -> usize {
+    footprint::slot_bytes(&pair.1) + 2 * query::size_of_slot(pair)
 }
 
 impl Lookup {
@@ -99,31 +110,21 @@ impl Lookup {
         let is_full: bool = quota.is_filled_by(rows.len(), bytes);
         let next: Option<Vec<u8>> = rows.pop_if(|_| is_full);
         drop(backlog);
-        let mut by_key = Vec::<(&[u8], &[u8], usize)>::with_capacity(rows.len());
-        for (position, row) in rows.iter().enumerate() {
-            let (value, _) = index::decode_row(index, row)?;
-            by_key.push((&row[value.len()..], value, position));
-        }
-        by_key.sort_unstable();
+        let by_key = repeats::sorted_by_key(index, &rows)?;
         let mut found: Vec<Option<Key>> = vec![None; rows.len()];
         for own in by_key.chunk_by(|a, b| a.0 == b.0) {
-            let (key, mut missing) = (index::decode_key(own[0].0)?, own.len());
+            let key: Key = index::decode_key(own[0].0)?;
             read.keep_memory(row_bytes(key.as_bytes()))?;
             let slots: Slots = self.field_slots(read, index, &key)?;
-            for shown in index.field.shown(lens, &slots) {
-                if let Ok(at) = own.binary_search_by(|(_, value, _)| (*value).cmp(&shown[..])) {
-                    missing -= usize::from(found[own[at].2].replace(key.clone()).is_none());
-                }
-                if missing == 0 {
-                    break;
-                }
+            for position in repeats::shown_positions(own, index.field.shown(lens, &slots)) {
+                found[position] = Some(key.clone());
             }
         }
         let keys = Vec::from_iter(found.into_iter().flatten().map(|key| (key, Slots::new())));
         Ok(Matches { keys, next })
     }
 
-    /// Reads one page of the whole Documents that `scan` accepts.
+    /// Reads one page of the Documents that `scan` accepts. Each fetch of rows reads and tests a Document once.
     ///
     /// # Errors
     /// When the state cannot be read.
@@ -134,7 +135,8 @@ impl Lookup {
         index: &Index,
         scan: &Scan<'_>,
     ) -> Result<Matches, StoreError> {
-        let (mut keys, mut bytes, mut kept_bytes) = (Vec::new(), 0, 0_usize);
+        let mut keys = Vec::<(Key, Slots)>::new();
+        let (mut read_bytes, mut returned_bytes, mut kept_bytes) = (0_usize, 0_usize, 0_usize);
         let is_full = |found: usize, bytes: usize, kept_bytes: usize| {
             found >= self.limit
                 || kept_bytes > footprint::PAGE_BYTES_MAX
@@ -149,26 +151,66 @@ impl Lookup {
             let quota = Quota::exactly(count + 1);
             let mut rows = self.rows(read, lens, index, &backlog, next.as_deref(), quota)?;
             next = if rows.len() > count { rows.pop() } else { None };
+            let by_key = repeats::sorted_by_key(index, &rows)?;
+            let mut candidates = BTreeMap::<Key, Candidate>::new();
             for (position, row) in rows.iter().enumerate() {
+                let (_, key) = index::decode_row(index, row)?;
+                let earlier: Option<Candidate> = candidates.remove(&key);
+                // The limit on reading does not apply to a row that needs no read.
+                let bytes: usize =
+                    returned_bytes.max(if earlier.is_some() { 0 } else { read_bytes });
                 if is_full(keys.len(), bytes, kept_bytes) {
                     return Ok(Matches {
                         keys,
                         next: Some(row.clone()),
                     });
                 }
-                let (value, key) = index::decode_row(index, row)?;
-                let mut slots = query::slots(read, &index.collection, &key)
-                    .inspect_err(|_| count_rows(read, index, &rows[position + 1..]))?;
-                bytes += query::size_of(&slots);
-                expiry::hide(&mut slots, || self.now_ms);
-                if scan.accepts(index.field.shows(lens, &slots, value), &slots) {
-                    let more_bytes = footprint::overhead_bytes(&slots) + 2 * query::size_of(&slots);
-                    read.keep_memory(more_bytes)?;
-                    kept_bytes += more_bytes;
-                    keys.push((key, slots));
+                let own = repeats::rows_of(&by_key, &key);
+                let mut candidate: Candidate = if let Some(candidate) = earlier {
+                    scan.count_key();
+                    candidate
+                } else {
+                    let mut slots = query::slots(read, &index.collection, &key)
+                        .inspect_err(|_| count_rows(read, index, &rows[position + 1..]))?;
+                    read_bytes += query::size_of(&slots);
+                    expiry::hide(&mut slots, || self.now_ms);
+                    let positions = repeats::shown_positions(own, index.field.shown(lens, &slots));
+                    if scan.accepts(!positions.is_empty(), &slots) {
+                        let more_bytes: usize = slots.iter().map(item_bytes).sum();
+                        read.keep_memory(more_bytes)?;
+                        kept_bytes += more_bytes;
+                        Candidate {
+                            positions,
+                            slots,
+                            last_item: None,
+                        }
+                    } else {
+                        Candidate::default()
+                    }
+                };
+                if candidate.positions.contains(&position) {
+                    let mut slots: Slots = std::mem::take(&mut candidate.slots);
+                    // Copying from the latest item visits the unwanted slots only once.
+                    if let Some(last) = candidate.last_item.replace(keys.len()) {
+                        let source: &Slots = &keys[last].1;
+                        let more_bytes: usize = row_bytes(key.as_bytes())
+                            + self.repeats.select(source).map(item_bytes).sum::<usize>();
+                        read.keep_memory(more_bytes)?;
+                        kept_bytes += more_bytes;
+                        slots = self.repeats.select(source).cloned().collect();
+                    }
+                    returned_bytes += self
+                        .repeats
+                        .select(&slots)
+                        .map(query::size_of_slot)
+                        .sum::<usize>();
+                    keys.push((key.clone(), slots));
+                }
+                if own.len() > 1 {
+                    candidates.insert(key, candidate);
                 }
             }
-            if next.is_none() || is_full(keys.len(), bytes, kept_bytes) {
+            if next.is_none() || is_full(keys.len(), read_bytes.max(returned_bytes), kept_bytes) {
                 return Ok(Matches { keys, next });
             }
             // With `under`, each fetch can read all of the caller's keys.

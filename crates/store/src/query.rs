@@ -201,16 +201,13 @@ fn first_present(
 /// About the bytes of a key's paths and values.
 #[must_use]
 pub fn size_of(slots: &Slots) -> usize {
-    let values = |slot: &Slot| {
-        slot.siblings
-            .iter()
-            .map(|v| 32 + v.content.value_bytes() + v.provenance.keeps.bytes())
-            .sum::<usize>()
-    };
-    slots
-        .iter()
-        .map(|(path, slot)| path.as_bytes().len() + values(slot))
-        .sum()
+    slots.iter().map(size_of_slot).sum()
+}
+
+pub(crate) fn size_of_slot((path, slot): &(Path, Slot)) -> usize {
+    let values =
+        (slot.siblings.iter()).map(|v| 32 + v.content.value_bytes() + v.provenance.keeps.bytes());
+    path.as_bytes().len() + values.sum::<usize>()
 }
 
 /// Which keys a page shows.

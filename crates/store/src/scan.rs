@@ -44,8 +44,12 @@ impl<'a> Scan<'a> {
     }
 
     pub(crate) fn accepts(&self, is_visible: bool, slots: &Slots) -> bool {
-        self.examined.set(self.examined() + 1);
+        self.count_key();
         is_visible && (self.predicate)(slots)
+    }
+
+    pub(crate) fn count_key(&self) {
+        self.examined.set(self.examined() + 1);
     }
 
     pub(crate) fn remaining(&self) -> usize {

@@ -7,6 +7,7 @@ use crate::rejection::Rejection;
 use crate::slot::Slot;
 
 /// A set of fields. The paths are sorted, and none is below another.
+#[derive(Debug, Clone)]
 pub struct Projection(pub(super) Vec<Path>);
 
 impl Projection {
@@ -60,7 +61,8 @@ impl Projection {
     }
 
     /// Whether a slot belongs to one of the fields, or is above one.
-    pub(super) fn needs(&self, path: &Path) -> bool {
+    #[must_use]
+    pub fn needs(&self, path: &Path) -> bool {
         let next = self.0.get(self.0.partition_point(|field| field < path));
         path.is_root() || self.contains(path) || next.is_some_and(|field| is_within(field, path))
     }

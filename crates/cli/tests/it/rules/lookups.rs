@@ -84,3 +84,22 @@ async fn lookups_see_a_batch_whose_index_rows_move_in_the_background() {
         }
     }
 }
+
+#[tokio::test]
+async fn each_item_of_a_repeated_key_has_the_same_etag_fields_and_filter_result() {
+    let fields = "type: Document, fields: [{path: /tags, each: true}]";
+    let store = Store::start(&manifest(&[("items", fields)])).await;
+    let script = r#"
+        eu PUT items/keys/a {"tags": [1, 2, 3], "n": 1, "size": {"kg": 5, "cm": 6}}
+        eu PUT items/keys/b {"tags": [1, 2, 3], "n": 2}"#;
+    store.play(script).await;
+    // The filter is {"n":1}.
+    let query = "eu GET items/keys?field=/tags&etags=true&filter=%7B%22n%22:1%7D";
+    for shown in ["", "&fields=size.kg", "&values=true"] {
+        let page = store.ok(&format!("{query}{shown}")).await;
+        let first = &page["items"][0];
+        assert_eq!(first["key"], "a");
+        assert_eq!(page["items"], json!([first, first, first]), "{shown}");
+        assert_eq!(page["scanned"], 6);
+    }
+}

@@ -7,12 +7,12 @@ use bytes::Bytes;
 
 use atoll_core::intent::{Action, Intent, Precondition};
 use atoll_core::scalar::Scalar;
-use atoll_core::selector::IndexRanges;
+use atoll_core::selector::{IndexRanges, Projection};
 use atoll_core::{Key, Level, UpdateDelete};
 use atoll_dice::Dice;
 use atoll_store::engine::{Direction, EngineError, Family, Read, Visit};
-use atoll_store::lookup::Lookup;
-use atoll_store::query::Slots;
+use atoll_store::lookup::{Lookup, Matches, Repeats};
+use atoll_store::query::{self, Slots};
 use atoll_store::records::backlog;
 use atoll_store::scan::Scan;
 use atoll_store::{Command, Upkeep};
@@ -58,6 +58,22 @@ fn pages(seat: &Seat, read: &dyn Read, mut lookup: Lookup, filtered: bool) -> Ve
         }
     }
     panic!("the lookup does not end");
+}
+
+/// The first page of all rows, and the bytes of slots that it scanned.
+fn first_page(seat: &Seat, repeats: Repeats, bytes_max: usize, is_match: bool) -> (Matches, usize) {
+    let catalog = seat.region().catalog();
+    let lens = catalog.lens(&name("d")).unwrap();
+    let index = catalog.indexes.iter().find(|it| it.collection == name("d"));
+    let lookup = Lookup {
+        limit: 10_000,
+        bytes_max: Some(bytes_max),
+        repeats,
+        ..Lookup::default()
+    };
+    let (read, predicate) = (Counting::new(&**seat.engine()), |_: &Slots| is_match);
+    let page = lookup.scan(&read, &lens, index.unwrap(), &Scan::new(&predicate, 10_000));
+    (page.unwrap(), read.scanned_slot_bytes.into_inner())
 }
 
 fn tag(number: usize) -> IndexRanges {
@@ -340,6 +356,58 @@ fn a_page_reads_a_long_array_once() {
 }
 
 #[test]
+fn a_page_with_fields_or_a_filter_reads_interleaved_arrays_once() {
+    let mut regions = indexed(1, Level::NEWEST);
+    let text: String = document(0..3000, 0);
+    regions.write(0, 1, &each_key(3, &put(&text)));
+    let seat = &regions.seats[0];
+    let fields = Repeats::Fields(Projection::parse("n").unwrap());
+    // Each Document has three slots: the root, `n` and `tags`.
+    for (repeats, repeated_slots) in [(fields, 2_usize), (Repeats::KeyOnly, 0)] {
+        let (page, scanned_bytes) = first_page(seat, repeats, 8 << 20, true);
+        assert!(scanned_bytes < 6 * text.len(), "{scanned_bytes}");
+        let names = Vec::from_iter(page.keys.iter().map(|(key, _)| key.as_str()));
+        assert!(names == ["k000", "k001", "k002"].repeat(3000));
+        let slots = Vec::from_iter(page.keys.iter().map(|(_, slots)| slots.len()));
+        assert_eq!(slots[..3], [3, 3, 3]);
+        assert!(slots[3..].iter().all(|count| *count == repeated_slots));
+    }
+    let (rejected, scanned_bytes) = first_page(seat, Repeats::Whole, 8 << 20, false);
+    assert!(rejected.keys.is_empty() && rejected.next.is_none());
+    assert!(scanned_bytes < 6 * text.len(), "{scanned_bytes}");
+}
+
+#[test]
+fn a_page_limits_the_bytes_that_it_reads_and_those_that_it_repeats() {
+    let mut regions = indexed(1, Level::NEWEST);
+    regions.write(0, 1, &each_key(1, &put(&document(0..3000, 0))));
+    let (page, _) = first_page(&regions.seats[0], Repeats::Whole, 100_000, true);
+    let item_bytes: usize = query::size_of(&page.keys[0].1);
+    assert_eq!(page.keys.len(), 100_000 / item_bytes + 1);
+    assert!(page.keys.iter().all(|(_, slots)| slots.len() == 3));
+    // A Document above the limit still decides all of its rows, but no other one is read.
+    let (page, _) = first_page(&regions.seats[0], Repeats::KeyOnly, 100, true);
+    assert_eq!(page.keys.len(), 3000);
+    regions.write(0, 2, &[intent("d", "z", put(&document(9..10, 0)))]);
+    let (page, _) = first_page(&regions.seats[0], Repeats::KeyOnly, 100, true);
+    assert!(page.keys.len() == 10 && page.next.is_some());
+}
+
+#[test]
+fn the_first_item_of_a_key_has_all_slots_after_rows_of_a_losing_sibling() {
+    let mut regions = indexed(1, Level::NEWEST);
+    regions.write(0, 1, &each_key(1, &put(&document(0..1, 0))));
+    let old = regions.applied(0).clone();
+    for (ms, text) in [(2, r#"{"tags": [1, 2]}"#), (3, r#"{"tags": [3, 4]}"#)] {
+        let sibling = having_seen(old.clone(), intent("d", "k000", patch(text)));
+        regions.write(0, ms, &[sibling]);
+    }
+    let (page, _) = first_page(&regions.seats[0], Repeats::KeyOnly, 8 << 20, true);
+    let slots = Vec::from_iter(page.keys.iter().map(|(_, slots)| slots.len()));
+    assert_eq!(slots, [3, 0]);
+}
+
+#[test]
 fn a_page_reserves_memory_for_each_row_as_it_grows() {
     for work_max in [0, usize::MAX / 2] {
         let mut regions = indexed(1, Level::INDEX_BACKLOG);
@@ -385,20 +453,22 @@ fn a_page_of_very_many_long_rows_ends_early() {
     }
 }
 
-/// Counts point reads and reservations.
+/// Counts point reads, scanned slots and reservations.
 struct Counting<'a> {
     read: &'a dyn Read,
     gets: AtomicUsize,
+    scanned_slot_bytes: AtomicUsize,
     kept_bytes: AtomicUsize,
     largest_bytes: AtomicUsize,
 }
 
 impl<'a> Counting<'a> {
     fn new(read: &'a dyn Read) -> Self {
-        let [gets, kept_bytes, largest_bytes] = [0; 3].map(AtomicUsize::new);
+        let [gets, scanned_slot_bytes, kept_bytes, largest_bytes] = [0; 4].map(AtomicUsize::new);
         Counting {
             read,
             gets,
+            scanned_slot_bytes,
             kept_bytes,
             largest_bytes,
         }
@@ -425,6 +495,13 @@ impl Read for Counting<'_> {
         direction: Direction,
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
-        self.read.scan(family, from, to, direction, visit)
+        let mut count = |key: &[u8], value: &[u8]| {
+            if family == Family::State {
+                self.scanned_slot_bytes
+                    .fetch_add(value.len(), Ordering::Relaxed);
+            }
+            visit(key, value)
+        };
+        self.read.scan(family, from, to, direction, &mut count)
     }
 }
