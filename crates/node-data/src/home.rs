@@ -128,7 +128,13 @@ impl Data {
             return Ok(());
         }
         let next_check = until.min(Instant::now() + LEADER_CHECK_INTERVAL);
-        match tokio::time::timeout_at(next_check, self.node().relay().has_route(leader)).await {
+        let found =
+            tokio::time::timeout_at(next_check, self.node().relay().has_route(leader)).await;
+        self.node()
+            .consensus()
+            .monitor
+            .route_awaited(found == Ok(true));
+        match found {
             Ok(true) => return Ok(()),
             Err(_) if next_check + LEADER_CHECK_INTERVAL < until => {}
             Ok(false) | Err(_) => self.node().metrics().write_sent(leader.as_str(), "away"),

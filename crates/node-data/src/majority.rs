@@ -41,7 +41,7 @@ impl Data {
         result
     }
 
-    /// Reports an error that the leader itself returned, if the error means that the leader cannot commit.
+    /// Reports an error that the leader itself returned, and whether the error means that the leader cannot commit.
     pub(super) fn note_rejection(&self, write: &Write, error: &DataError) {
         use WriteError::{Behind, ClockSkew, DiskFull, Failed, Rejected};
         let cannot_commit = matches!(
@@ -53,8 +53,11 @@ impl Data {
                 | DataError::Write(Behind { .. } | ClockSkew { .. } | DiskFull(_) | Failed(_))
                 | DataError::Write(Rejected(Rejection::RolledBack(_)))
         );
-        if cannot_commit && self.node().catalog().is_held(&write.request) {
-            self.node().consensus().monitor.leader_rejected();
+        if self.node().catalog().is_held(&write.request) {
+            self.node()
+                .consensus()
+                .monitor
+                .leader_answered(cannot_commit);
         }
     }
 

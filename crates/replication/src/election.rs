@@ -73,6 +73,12 @@ pub struct RequestEvents {
     pub failed: bool,
     /// The leader responded that it cannot commit.
     pub rejected: bool,
+    /// The leader responded with any error.
+    pub answered: bool,
+    /// It has found a route to the leader.
+    pub routed: bool,
+    /// It has found no such route yet.
+    pub unroutable: bool,
 }
 
 /// What the driver does after an observation.
@@ -102,12 +108,14 @@ struct Evidence {
     delayed_at: Option<Duration>,
     /// When a request last timed out, if that was recently.
     failed_at: Option<Duration>,
-    /// Since when requests have been delayed, and none was served.
-    unserved_since: Option<Duration>,
+    /// Requests that found no route, since one found a route.
+    unrouted: Span,
+    /// Requests that timed out, since the leader last responded.
+    timeouts: Span,
     /// The first of the probes that the leader has missed in a row.
     late: Option<Miss>,
-    /// The first and last sign of undecided work after `decided`.
-    blocked: Option<(Duration, Duration)>,
+    /// Signs of undecided work after `decided`.
+    blocked: Span,
     decided: Option<Dot>,
     /// Since when the leader has been unreachable, no candidate, or this region while it rejects writes.
     vacant_since: Option<Duration>,
@@ -115,6 +123,10 @@ struct Evidence {
     /// Since when the leader's configuration has lacked a collection.
     unconfigured_since: Option<Duration>,
 }
+
+/// The first and last time of an event.
+#[derive(Debug, Default)]
+struct Span(Option<(Duration, Duration)>);
 
 /// A probe whose deadline the leader has missed.
 #[derive(Debug, Clone, Copy)]
@@ -220,6 +232,9 @@ impl Detector {
             delayed,
             failed,
             rejected,
+            answered,
+            routed,
+            unroutable,
         } = seen.requests;
         self.outage.observe(seen.requests, now, memory);
         evidence.delayed_at = match delayed || failed || rejected {
@@ -231,19 +246,19 @@ impl Detector {
             false => evidence.failed_at.filter(|at| now < *at + memory),
         };
         let is_delayed = evidence.delayed_at.is_some();
-        if served || !is_delayed {
-            evidence.unserved_since = None;
-        } else if delayed || failed {
-            evidence.unserved_since.get_or_insert(now);
-        }
+        // A delay says nothing about the route: the request may be waiting at the leader, for example for a deferred delete.
+        let is_healthy = served || answered || !is_delayed;
+        evidence
+            .unrouted
+            .update(now, unroutable, is_healthy || routed);
+        evidence.timeouts.update(now, failed, is_healthy);
         evidence.late = evidence.late.filter(|_| is_delayed);
 
         let decided = seen.agreement.decided.as_ref().map(|proposal| proposal.dot);
-        if decided != evidence.decided || !is_delayed {
-            (evidence.decided, evidence.blocked) = (decided, None);
-        } else if rejected || !seen.agreement.pending.is_empty() {
-            evidence.blocked = Some((evidence.blocked.map_or(now, |(first, _)| first), now));
-        }
+        let is_undecided = rejected || !seen.agreement.pending.is_empty();
+        let is_unblocked = decided != evidence.decided || !is_delayed;
+        evidence.blocked.update(now, is_undecided, is_unblocked);
+        evidence.decided = decided;
 
         if seen.can_lead(leader) {
             (evidence.vacant_since, evidence.vacancy_probes) = (None, 0);
@@ -341,15 +356,12 @@ impl Detector {
         });
         // An election and a round take about four round trips.
         let limit = patience.max(result.quorum_after * 8);
-        let is_blocked = is_up_to_date
-            && evidence
-                .blocked
-                .is_some_and(|(first, last)| last >= first + limit);
+        let is_blocked = is_up_to_date && evidence.blocked.covers(limit);
         // These two need a successor that is strictly better, so leaders cannot alternate.
         let is_unconfigured = seen.has_lasted(evidence.unconfigured_since, patience)
             && seen.missing_collections(successor) < seen.missing_collections(leader);
         let lacks_route = is_up_to_date
-            && evidence.unserved_for() >= patience * 2
+            && (evidence.unrouted.covers(patience * 2) || evidence.timeouts.covers(patience * 2))
             && seen.cannot_dial(seen.me(), leader)
             && !seen.is_partly_reachable(successor)
             && seen.missing_collections(successor) <= seen.missing_collections(leader);
@@ -359,10 +371,17 @@ impl Detector {
     }
 }
 
-impl Evidence {
-    fn unserved_for(&self) -> Duration {
-        let span = self.unserved_since.zip(self.delayed_at);
-        span.map_or(Duration::ZERO, |(first, last)| last.saturating_sub(first))
+impl Span {
+    fn update(&mut self, now: Duration, has_occurred: bool, is_over: bool) {
+        if is_over {
+            self.0 = None;
+        } else if has_occurred {
+            self.0 = Some((self.0.map_or(now, |(first, _)| first), now));
+        }
+    }
+
+    fn covers(&self, length: Duration) -> bool {
+        self.0.is_some_and(|(first, last)| last >= first + length)
     }
 }
 

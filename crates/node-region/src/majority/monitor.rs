@@ -51,9 +51,18 @@ impl Monitor {
         }
     }
 
-    /// The leader has responded that it cannot commit.
-    pub fn leader_rejected(&self) {
-        self.state().events.rejected = true;
+    /// The leader has responded with an error.
+    pub fn leader_answered(&self, cannot_commit: bool) {
+        let events = &mut self.state().events;
+        events.answered = true;
+        events.rejected |= cannot_commit;
+    }
+
+    /// A request has waited for a route to the leader.
+    pub fn route_awaited(&self, is_found: bool) {
+        let events = &mut self.state().events;
+        events.routed |= is_found;
+        events.unroutable |= !is_found;
     }
 
     /// Whether a request is waiting, or has begun recently.

@@ -15,6 +15,8 @@ use atoll_node_raft::write_error::WriteError;
 /// Requests in a round, and their bytes; the last one may go beyond.
 const REQUESTS_MAX: usize = 1024;
 const BYTES_MAX: usize = 512 << 10;
+/// The time for a request to reach the leader through a relay, and for its rejection to return.
+const ROUND_TRIP: Duration = Duration::from_secs(1);
 
 pub(super) type Answer = oneshot::Sender<Result<Written, WriteError>>;
 /// A write, with the memory of its enlarged allowance.
@@ -59,7 +61,7 @@ impl Queue {
             number
         };
         self.added.notify_one();
-        let margin: Duration = within / 4;
+        let margin: Duration = (within / 4).max(ROUND_TRIP.min(within / 2));
         let mut outcome = tokio::time::timeout(within.saturating_sub(margin), &mut answered).await;
         if outcome.is_err() {
             if self.remove_if(number, must_wait) {
@@ -149,14 +151,16 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_write_that_must_wait_is_rejected_before_its_timeout() {
-        for (must_wait, seconds, error) in [
-            (true, 3, WriteError::Overloaded),
-            (false, 4, super::super::timed_out().into()),
+        for (must_wait, timeout_ms, ms, error) in [
+            (true, 8000, 6000, WriteError::Overloaded),
+            (true, 3000, 2000, WriteError::Overloaded),
+            (true, 1000, 500, WriteError::Overloaded),
+            (false, 4000, 4000, super::super::timed_out().into()),
         ] {
             let (queue, began) = (Queue::default(), tokio::time::Instant::now());
-            let (request, within) = (Request::new(Vec::new()), Duration::from_secs(4));
+            let (request, within) = (Request::new(Vec::new()), Duration::from_millis(timeout_ms));
             let result = queue.write(request, None, 1, within, |_| must_wait).await;
-            assert_eq!((result, began.elapsed().as_secs()), (Err(error), seconds));
+            assert_eq!((result, began.elapsed().as_millis()), (Err(error), ms));
             assert!(queue.waiting().writes.is_empty());
         }
     }

@@ -192,6 +192,19 @@ impl Store {
         }
     }
 
+    fn block_calls(&mut self, caller: usize, called: usize) {
+        let row = Row {
+            region: format!("r{caller}").parse().unwrap(),
+            beat: 1,
+            hears: Vec::new(),
+            silent: vec![format!("r{called}").parse().unwrap()],
+            offer: None,
+        };
+        for region in &mut self.regions {
+            region.knowledge.learn_hearing([&row]);
+        }
+    }
+
     fn delay_requests(&mut self, places: &[usize]) {
         for (place, region) in self.regions.iter_mut().enumerate() {
             region.requests.delayed = places.contains(&place);
@@ -266,17 +279,9 @@ fn a_follower_that_lacks_the_leaders_entries_does_not_depose_it() {
 fn without_a_route_for_requests_the_region_in_the_middle_leads() {
     for cuts in [&[(1, 0)][..], &[(1, 0), (0, 1)]] {
         let mut store = Store::new(0);
-        for (caller, called) in cuts {
-            let row = Row {
-                region: format!("r{caller}").parse().unwrap(),
-                beat: 1,
-                hears: Vec::new(),
-                silent: vec![format!("r{called}").parse().unwrap()],
-                offer: None,
-            };
-            for region in &mut store.regions {
-                region.knowledge.learn_hearing([&row]);
-            }
+        for &(caller, called) in cuts {
+            store.block_calls(caller, called);
+            store.regions[caller].requests.unroutable = true;
         }
         store.regions[2].is_old = true;
         store.delay_requests(&[0, 1]);
@@ -285,6 +290,32 @@ fn without_a_route_for_requests_the_region_in_the_middle_leads() {
             assert_eq!(store.decided(1), (2, 2));
         }
     }
+}
+
+#[test]
+fn requests_that_wait_behind_a_working_relay_move_the_leader_only_if_they_time_out() {
+    let mut store = Store::new(0);
+    store.block_calls(1, 0);
+    store.delay_requests(&[1]);
+    // The route expires while a request waits, so each retry searches again.
+    for _ in 0..5 {
+        store.regions[1].requests.unroutable = true;
+        store.run_for(Duration::from_millis(500));
+        store.regions[1].requests.unroutable = false;
+        store.regions[1].requests.routed = true;
+        store.run_for(TICK);
+        store.regions[1].requests.routed = false;
+        store.run(4);
+    }
+    assert_eq!(store.decided(1), (1, 0));
+    store.regions[1].requests.routed = true;
+    store.regions[1].requests.failed = true;
+    store.regions[1].requests.answered = true;
+    store.run(5);
+    assert_eq!(store.decided(1), (1, 0));
+    store.regions[1].requests.answered = false;
+    store.run(3);
+    assert_eq!(store.decided(1), (2, 2));
 }
 
 #[test]
