@@ -21,7 +21,7 @@ cd "$(dirname "$0")/../.."
 case $commit in
 33ac2a2) level=1 specific="couch-hub text-hub" ;; # 0.1.0
 4954846) level=7 specific="level-gates" ;;        # 0.2.0
-cccf6d2b) level=9 specific="clients identities joins" ;;     # 0.3.0
+cccf6d2b) level=9 specific="clients identities joins relay" ;; # 0.3.0
 *) usage "$commit is not a released commit. docs/develop/compatibility.md lists the releases" ;;
 esac
 available="blobs window leaders $specific rolling"

@@ -21,6 +21,7 @@ from joins import join_both_ways
 from long_commands import rolled_back
 from nodes import COLLECTIONS, OWN_COPY, PATIENCE_SECONDS, Node, key_path, settle, until
 from old_clients import use_new_store
+from old_relay import lead_from_the_middle
 from writers import load
 from young import keeps_its_window
 
@@ -190,6 +191,7 @@ def main() -> None:
         "clients": lambda: use_new_store(root, old, new, arguments.sdks),
         "joins": lambda: join_both_ways(root, old, arguments.level, new),
         "identities": lambda: survive_upgrade(root, old, arguments.level, new),
+        "relay": lambda: lead_from_the_middle(root, old, new),
         "rolling": lambda: rolling_upgrade(root, old, arguments.level, new),
     }
     parser = argparse.ArgumentParser(description=__doc__)
