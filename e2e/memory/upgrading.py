@@ -72,6 +72,9 @@ def workloads(small: Node) -> Iterator[tuple[str, list[Request]]]:
     yield "HINCRBY in a Map of 300,000", [*increments[:30], *fits(redis(["HINCRBY", "map:counters", "a", 1]))]
     yield "delete of a Map of 600,000", [*increments[30:], *fits(web("DELETE", counters))]
     yield "SADD of 20,000 from 50 clients", [grow_concurrently]
+    names = [redis(["MSET", *(word for n in part for word in (f"{n:01000}", "v"))]) for part in parts[:10]]
+    scan = redis(["MULTI"], ["SET", "a", 1], ["SCAN", 0, "MATCH", "x", "COUNT", 100_000], ["EXEC"], final=b"memory limit")
+    yield "SCAN of 100,000 long names in a transaction", [*names, lambda _: scan(small), scan]
 
 
 def grow_concurrently(node: Node) -> bool:

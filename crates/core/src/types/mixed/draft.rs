@@ -20,6 +20,8 @@ use crate::{DataType, Key, Level};
 
 /// A listing counts no values as work, so it reads a larger key only once.
 const REREAD_BYTES_MAX: usize = 16 << 10;
+/// A listing loads this many keys before it counts their memory.
+const LISTED_AT_ONCE: usize = 10_000;
 
 /// The keys that some commands have read and changed.
 pub struct Draft<'a> {
@@ -289,7 +291,21 @@ impl<'a> Draft<'a> {
     /// The rows of the database's keys, each a spread and a key. Some of the keys may be absent.
     pub(super) fn key_rows(&self, span: &Span) -> Outcome<Vec<Bytes>> {
         let database = self.listed()?;
-        let mut rows = self.space.rows(database, index::KEYS, span)?;
+        let (mut rows, mut rest) = (Vec::<Bytes>::new(), span.clone());
+        loop {
+            rest.count = LISTED_AT_ONCE.min(span.count - rows.len());
+            let part: Vec<Bytes> = self.space.rows(database, index::KEYS, &rest)?;
+            let has_more: bool = part.len() == rest.count && rows.len() + part.len() < span.count;
+            if let Some(last) = part.last().filter(|_| has_more) {
+                rest.pass(last);
+                // This counts no work, because below level 10 apply must reject only what 0.3.0 rejects.
+                self.effort.occupy(part.iter().map(Bytes::len).sum())?;
+            }
+            rows.extend(part);
+            if !has_more {
+                break;
+            }
+        }
         self.effort.pass(rows.len() + self.keys.len())?;
         let own = self.keys.keys().filter(|root| root.collection == *database);
         let own =

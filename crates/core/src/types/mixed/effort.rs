@@ -102,7 +102,12 @@ impl<'a> Effort<'a> {
     /// Counts work, and as much memory until the command ends.
     pub(super) fn spend(&self, more: usize) -> Outcome<()> {
         self.work(more)?;
-        self.transient.set(self.transient.get() + more);
+        self.occupy(more)
+    }
+
+    /// Counts memory until the command ends.
+    pub(super) fn occupy(&self, bytes: usize) -> Outcome<()> {
+        self.transient.set(self.transient.get() + bytes);
         self.reserve()
     }
 
