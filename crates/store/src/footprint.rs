@@ -88,13 +88,7 @@ impl Footprint {
         }
         key.slots += 1;
         key.versions += slot.siblings.len().max(1);
-        // A response names the field again for each of its siblings.
-        let has_fields: bool = matches!(data_type, DataType::Document | DataType::Map);
-        let names: usize = match slot.siblings.len() {
-            count @ 2.. if has_fields => count + 1,
-            _ => 1,
-        };
-        key.pending_text_bytes += names * text_bytes(name) + value_text_bytes(data_type, slot);
+        key.pending_text_bytes += slot_text_bytes(data_type, path, slot);
         key.has_deleted_root |=
             data_type == DataType::Document && path.is_root() && slot.is_deleted();
         key.has_live_slot = key.has_live_slot || slot.has_live_sibling() || slot.counter.is_live();
@@ -249,6 +243,17 @@ fn rendering_bytes(data_type: DataType) -> usize {
         | DataType::Revisions
         | DataType::Text => size_of::<(Path, Slot)>(),
     }
+}
+
+/// The memory of a slot's name and values in a response.
+pub(crate) fn slot_text_bytes(data_type: DataType, path: &Path, slot: &Slot) -> usize {
+    // A response names the field again for each of its siblings.
+    let has_fields: bool = matches!(data_type, DataType::Document | DataType::Map);
+    let names: usize = match slot.siblings.len() {
+        count @ 2.. if has_fields => count + 1,
+        _ => 1,
+    };
+    names * text_bytes(path.as_bytes()) + value_text_bytes(data_type, slot)
 }
 
 fn value_text_bytes(data_type: DataType, slot: &Slot) -> usize {

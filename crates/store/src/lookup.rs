@@ -7,7 +7,7 @@ mod readable;
 mod repeats;
 
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use atoll_core::selector::IndexRanges;
@@ -63,10 +63,12 @@ pub struct Matches {
 }
 
 /// A filter can skip the key that was too large, and a later one can be larger.
-fn count_rows(read: &dyn Read, index: &Index, rows: &[Vec<u8>]) {
-    let mut earlier_bytes: usize = 0;
+fn count_rows(read: &dyn Read, index: &Index, too_large: &Key, rows: &[Vec<u8>]) {
+    let (mut earlier_bytes, mut counted) = (0_usize, BTreeSet::from([too_large.clone()]));
     for row in rows {
-        if let Ok((_, key)) = index::decode_row(index, row) {
+        if let Ok((_, key)) = index::decode_row(index, row)
+            && counted.insert(key.clone())
+        {
             let kept_bytes: usize = earlier_bytes.min(footprint::PAGE_BYTES_MAX);
             earlier_bytes += recount::key(
                 read,
@@ -79,9 +81,12 @@ fn count_rows(read: &dyn Read, index: &Index, rows: &[Vec<u8>]) {
     }
 }
 
-/// The memory of a slot that a page returns.
+/// The memory of a slot that a page returns, and of its text in the response.
 fn item_bytes(pair: &(Path, Slot)) -> usize {
-    footprint::slot_bytes(&pair.1) + 2 * query::size_of_slot(pair)
+    let (path, slot) = pair;
+    footprint::slot_bytes(slot)
+        + query::size_of_slot(pair)
+        + footprint::slot_text_bytes(DataType::Document, path, slot)
 }
 
 impl Lookup {
@@ -171,7 +176,7 @@ impl Lookup {
                     candidate
                 } else {
                     let mut slots = query::slots(read, &index.collection, &key)
-                        .inspect_err(|_| count_rows(read, index, &rows[position + 1..]))?;
+                        .inspect_err(|_| count_rows(read, index, &key, &rows[position + 1..]))?;
                     read_bytes += query::size_of(&slots);
                     expiry::hide(&mut slots, || self.now_ms);
                     let positions = repeats::shown_positions(own, index.field.shown(lens, &slots));

@@ -12,6 +12,8 @@ use super::{Decode, Decoded, Direction, EngineError, Family, Read, Visit};
 const RECORD: usize = 256;
 const GET: usize = 2 * RECORD;
 const SEEK: usize = 16 * RECORD;
+/// Keeping this many bytes costs as much as reading one, so an attempt keeps at most 4 MiB without a reservation.
+const KEPT_PER_BYTE: usize = 4;
 /// A few milliseconds of reading.
 const BUDGET: usize = 4096 * RECORD;
 
@@ -97,6 +99,10 @@ impl Read for Budgeted<'_> {
     fn get_uncached(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         self.check_family(family)?;
         self.pay_for(self.read.get_uncached(family, key)?)
+    }
+
+    fn keep_memory(&self, bytes: usize) -> Result<(), EngineError> {
+        self.spend(bytes / KEPT_PER_BYTE)
     }
 
     fn scan(

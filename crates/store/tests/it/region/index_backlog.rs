@@ -10,7 +10,7 @@ use atoll_core::scalar::Scalar;
 use atoll_core::selector::{IndexRanges, Projection};
 use atoll_core::{Key, Level, UpdateDelete};
 use atoll_dice::Dice;
-use atoll_store::engine::{Direction, EngineError, Family, Read, Visit};
+use atoll_store::engine::{Budgeted, Direction, EngineError, Family, Read, Visit};
 use atoll_store::lookup::{Lookup, Matches, Repeats};
 use atoll_store::query::{self, Slots};
 use atoll_store::records::backlog;
@@ -394,6 +394,52 @@ fn a_page_limits_the_bytes_that_it_reads_and_those_that_it_repeats() {
 }
 
 #[test]
+fn a_page_reserves_each_repeated_value_and_a_rejected_page_counts_each_key_once() {
+    let mut regions = indexed(1, Level::NEWEST);
+    regions.write(0, 1, &each_key(3, &put(&document(0..3000, 0))));
+    let (seat, catalog) = (&regions.seats[0], regions.seats[0].region().catalog());
+    let lens = catalog.lens(&name("d")).unwrap();
+    let index = catalog.indexes.iter().find(|it| it.collection == name("d"));
+    let lookup = Lookup {
+        limit: 120,
+        bytes_max: Some(8 << 20),
+        ..Lookup::default()
+    };
+    let mut read = Counting::new(&**seat.engine());
+    let page = lookup.read(&read, &lens, index.unwrap()).unwrap();
+    let repeated_bytes: usize = page.keys[3..].iter().map(|it| query::size_of(&it.1)).sum();
+    assert!(read.kept_bytes.load(Ordering::Relaxed) > 4 * repeated_bytes);
+    let is_short = |lookup: &Lookup| {
+        let work = |read: &dyn Read| lookup.read(read, &lens, index.unwrap()).is_ok();
+        Budgeted::attempt(&**seat.engine(), None, work).is_some()
+    };
+    let keys_only = Lookup {
+        repeats: Repeats::KeyOnly,
+        ..lookup.clone()
+    };
+    assert!(is_short(&keys_only) && !is_short(&lookup));
+
+    read.rejects_slots = true;
+    assert!(lookup.read(&read, &lens, index.unwrap()).is_err());
+    assert_eq!(read.recounts.into_inner(), 3);
+}
+
+#[test]
+fn a_page_ends_early_if_many_siblings_repeat_a_long_name() {
+    let mut regions = indexed(1, Level::NEWEST);
+    regions.write(0, 1, &each_key(1, &put(&document(0..3000, 0))));
+    let (old, long) = (regions.applied(0).clone(), "f".repeat(2000));
+    for value in 2..18 {
+        let action = patch(&format!(r#"{{"{long}": {value}}}"#));
+        let sibling = having_seen(old.clone(), intent("d", "k000", action));
+        regions.write(0, value, &[sibling]);
+    }
+    let fields = Repeats::Fields(Projection::parse(&long).unwrap());
+    let (page, _) = first_page(&regions.seats[0], fields, 8 << 20, true);
+    assert!(page.keys.len() < 1000 && page.next.is_some());
+}
+
+#[test]
 fn the_first_item_of_a_key_has_all_slots_after_rows_of_a_losing_sibling() {
     let mut regions = indexed(1, Level::NEWEST);
     regions.write(0, 1, &each_key(1, &put(&document(0..1, 0))));
@@ -460,6 +506,8 @@ struct Counting<'a> {
     scanned_slot_bytes: AtomicUsize,
     kept_bytes: AtomicUsize,
     largest_bytes: AtomicUsize,
+    rejects_slots: bool,
+    recounts: AtomicUsize,
 }
 
 impl<'a> Counting<'a> {
@@ -471,6 +519,8 @@ impl<'a> Counting<'a> {
             scanned_slot_bytes,
             kept_bytes,
             largest_bytes,
+            rejects_slots: false,
+            recounts: AtomicUsize::new(0),
         }
     }
 }
@@ -479,6 +529,10 @@ impl Read for Counting<'_> {
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         self.gets.fetch_add(1, Ordering::Relaxed);
         self.read.get(family, key)
+    }
+
+    fn count_rejected(&self, _: &mut dyn FnMut(&dyn Read)) {
+        self.recounts.fetch_add(1, Ordering::Relaxed);
     }
 
     fn keep_memory(&self, bytes: usize) -> Result<(), EngineError> {
@@ -495,6 +549,9 @@ impl Read for Counting<'_> {
         direction: Direction,
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
+        if self.rejects_slots && family == Family::State {
+            return Err(EngineError::OverBudget);
+        }
         let mut count = |key: &[u8], value: &[u8]| {
             if family == Family::State {
                 self.scanned_slot_bytes
