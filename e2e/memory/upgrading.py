@@ -73,8 +73,8 @@ def workloads(small: Node) -> Iterator[tuple[str, list[Request]]]:
     yield "delete of a Map of 600,000", [*increments[30:], *fits(web("DELETE", counters))]
     yield "SADD of 20,000 from 50 clients", [grow_concurrently]
     names = [redis(["MSET", *(word for n in part for word in (f"{n:01000}", "v"))]) for part in parts[:10]]
-    scan = redis(["MULTI"], ["SET", "a", 1], ["SCAN", 0, "MATCH", "x", "COUNT", 100_000], ["EXEC"], final=b"memory limit")
-    yield "SCAN of 100,000 long names in a transaction", [*names, lambda _: scan(small), scan]
+    nothing, everything = (redis(["MULTI"], ["SET", "a", 1], ["SCAN", 0, "MATCH", pattern, "COUNT", 100_000], ["EXEC"]) for pattern in "x*")
+    yield "SCAN of 100,000 long names in a transaction", [*names, lambda _: nothing(small), lambda _: too_large(everything)(small)]
 
 
 def grow_concurrently(node: Node) -> bool:
