@@ -17,7 +17,7 @@ use atoll_node_host::memory::Pool;
 use atoll_store::engine::Read;
 use atoll_store::footprint;
 use atoll_store::lookup::{self, Lookup};
-use atoll_store::query::{self, PageBounds, Slots};
+use atoll_store::query::{PageBounds, Slots};
 use atoll_store::scan::Scan;
 
 use super::list::{bounds_up_to, lookup_up_to};
@@ -93,11 +93,9 @@ impl Data {
                 },
             )))
         };
-        let measure = move |_: &Lens<'_>, keys: Vec<(Key, Slots)>, filtered: Filtered| {
-            let held: usize = keys
-                .iter()
-                .map(|(_, slots)| 3 * query::size_of(slots) + footprint::overhead_bytes(slots))
-                .sum();
+        let measure = move |lens: &Lens<'_>, keys: Vec<(Key, Slots)>, filtered: Filtered| {
+            let loaded = keys.iter().map(|(_, slots)| (lens.spec.data_type, slots));
+            let held: usize = footprint::response_bytes(loaded);
             let parsed = keys
                 .iter()
                 .map(|(_, slots)| measuring.memory_bytes(slots))

@@ -197,7 +197,8 @@ impl Data {
             let read = Arc::clone(&read);
             let read = move |state: &dyn Read| read(state, keys_max);
             let ((mut keys, next), vector) = self.read_items(limit, read, |page| page).await?;
-            let mut memory = self.hold_slots(keys.iter().map(|(_, slots)| slots))?;
+            let loaded = keys.iter().map(|(_, slots)| (view.spec.data_type, slots));
+            let mut memory = self.hold_response(loaded)?;
             let memory_max: usize = page_memory_max(&memory);
             for (position, (key, slots)) in keys.iter_mut().enumerate() {
                 if memory.bytes() > memory_max && position < keys_max {

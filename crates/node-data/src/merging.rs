@@ -57,6 +57,14 @@ impl Data {
         self.merge_keys(&mut [(*lens, key, slots)], memory).await
     }
 
+    /// [`Data::hold_response`] for the argument of [`Data::merge_keys`].
+    pub(crate) fn hold_keys(
+        &self,
+        keys: &[(Lens<'_>, &Key, &mut Slots)],
+    ) -> Result<Reservation, DataError> {
+        self.hold_response((keys.iter()).map(|(lens, _, slots)| (lens.spec.data_type, &**slots)))
+    }
+
     /// [`Data::merge`] for several keys that are held together.
     pub(crate) async fn merge_keys(
         &self,
@@ -210,7 +218,9 @@ impl Data {
             keys.truncate(PREVIEW_CONFLICTS);
         }
         let mut differences = Vec::new();
-        let mut memory: Reservation = self.hold_slots(keys.iter().map(|(_, slots)| slots))?;
+        // Each key is shown under both policies.
+        let twice = (keys.iter()).flat_map(|(_, slots)| [(old.spec.data_type, slots); 2]);
+        let mut memory: Reservation = self.hold_response(twice)?;
         let memory_max: usize = page_memory_max(&memory);
         for (key, mut before) in keys {
             if memory.bytes() > memory_max {

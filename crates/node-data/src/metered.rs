@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use atoll_core::VersionVector;
+use atoll_core::{DataType, VersionVector};
 use atoll_node_host::memory::{MemoryError, Plan, Pool, ReadTurn, Reservation};
 use atoll_store::engine::{Direction, EngineError, Family, Read, Visit};
 use atoll_store::query::{self, Slots};
@@ -84,7 +84,21 @@ impl Data {
         Ok(self.memory().admit_now(Pool::Clients, counted)?)
     }
 
-    /// [`Data::hold_loaded`] for keys.
+    /// [`Data::hold_loaded`] for keys that become a response.
+    pub(crate) fn hold_response<'a>(
+        &self,
+        keys: impl IntoIterator<Item = (DataType, &'a Slots)>,
+    ) -> Result<Reservation, DataError> {
+        let keys: Vec<(DataType, &Slots)> = Vec::from_iter(keys);
+        // Counting the escapes takes time, during which the slots must be covered.
+        let mut memory: Reservation = self.hold_slots(keys.iter().map(|(_, slots)| *slots))?;
+        let bytes: usize =
+            (self.work()).run_sized(memory.bytes(), || footprint::response_bytes(keys));
+        memory.resize_or_reject(bytes.saturating_sub(STEP_BYTES))?;
+        Ok(memory)
+    }
+
+    /// [`Data::hold_loaded`] for keys, without escapes or repeated names.
     pub(crate) fn hold_slots<'a>(
         &self,
         keys: impl IntoIterator<Item = &'a Slots>,

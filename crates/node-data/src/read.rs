@@ -107,10 +107,9 @@ impl Data {
             root.reveal();
         }
         let catalog = self.node().catalog();
-        let mut memory = self.hold_slots([&slots])?;
-        let failure = self
-            .merge(&lens(&catalog, &collection)?, &key, &mut slots, &mut memory)
-            .await?;
+        let view: Lens<'_> = lens(&catalog, &collection)?;
+        let mut memory = self.hold_response([(view.spec.data_type, &slots)])?;
+        let failure = self.merge(&view, &key, &mut slots, &mut memory).await?;
         let is_small = query::size_of(&slots) <= READ_AT_ONCE_BYTES;
         let answer = move |_: &Data| {
             Ok(show(&Found {
@@ -214,11 +213,11 @@ impl Data {
         let (mut all, vector) = self
             .read_all(Arc::clone(&catalog), keys.clone(), bytes_max, true, stored)
             .await?;
-        let mut memory = self.hold_slots(&all)?;
         let mut loaded = Vec::with_capacity(keys.len());
         for ((collection, key), slots) in keys.iter().zip(&mut all) {
             loaded.push((lens(&catalog, collection)?, key, slots));
         }
+        let mut memory = self.hold_keys(&loaded)?;
         Box::pin(self.merge_keys(&mut loaded, &mut memory)).await?;
         let items = self.run(move |_| {
             keys.iter()

@@ -10,6 +10,8 @@ use atoll_core::provenance::Lineage;
 use atoll_core::slot::Version;
 use atoll_core::{DataType, Dot, Key, Path, Slot};
 
+use crate::query::Slots;
+
 /// A page takes no further key beyond this, so that pages of small keys fit into a small node.
 pub(crate) const PAGE_BYTES_MAX: usize = 96 << 20;
 /// The allocator's rounding, and the reference counts of a slot's buffers.
@@ -81,8 +83,13 @@ impl Footprint {
 
     /// Counts the next slot, after making it share what it has in common with the previous one.
     pub(crate) fn add(&mut self, data_type: DataType, path: &Path, slot: &mut Slot, record: &[u8]) {
+        let shared_bytes: usize = self.key.share_lineages(slot);
+        self.add_decoded(data_type, path, slot, record.len());
+        self.held_bytes -= shared_bytes;
+    }
+
+    fn add_decoded(&mut self, data_type: DataType, path: &Path, slot: &Slot, record_bytes: usize) {
         let (name, key) = (path.as_bytes(), &mut self.key);
-        let shared_bytes: usize = key.share_lineages(slot);
         if data_type == DataType::Document {
             key.add_field(path, slot);
         }
@@ -92,7 +99,7 @@ impl Footprint {
         key.has_deleted_root |=
             data_type == DataType::Document && path.is_root() && slot.is_deleted();
         key.has_live_slot = key.has_live_slot || slot.has_live_sibling() || slot.counter.is_live();
-        self.held_bytes += slot_bytes(slot) - shared_bytes + name.len() + record.len();
+        self.held_bytes += slot_bytes(slot) + name.len() + record_bytes;
         let temporary_bytes: usize = if key.has_live_slot && !key.has_deleted_root {
             self.held_bytes += std::mem::take(&mut key.pending_text_bytes);
             if data_type == DataType::Document {
@@ -207,6 +214,27 @@ impl CurrentKey {
     }
 }
 
+/// The memory for keys that are already loaded, and for rendering them into one response.
+#[must_use]
+pub fn response_bytes<'a>(keys: impl IntoIterator<Item = (DataType, &'a Slots)>) -> usize {
+    let mut memory = Footprint::default();
+    for (data_type, slots) in keys {
+        memory = memory.for_next_key();
+        let mut previous: Option<&Arc<Lineage>> = None;
+        for (path, slot) in slots {
+            memory.add_decoded(data_type, path, slot, slot.held_bytes());
+            for version in &slot.siblings {
+                let lineage: Option<&Arc<Lineage>> = version.provenance.lineage.as_ref();
+                if let Some((own, _)) = lineage.zip(previous).filter(|(a, b)| Arc::ptr_eq(a, b)) {
+                    memory.held_bytes -= lineage_bytes(own);
+                }
+                previous = lineage;
+            }
+        }
+    }
+    memory.bytes()
+}
+
 /// The memory of decoded slots, without their [paths and values](crate::query::size_of).
 #[must_use]
 pub fn overhead_bytes(slots: &[(Path, Slot)]) -> usize {
@@ -317,6 +345,27 @@ mod tests {
         }
         slot.siblings[0].provenance.lineage = Some(Arc::new(lineage));
         assert!(slot_bytes(&slot) > plain_bytes + size_of::<Lineage>() + 16 * size_of::<Dot>());
+    }
+
+    #[test]
+    fn loaded_keys_count_as_much_as_while_they_were_loaded() {
+        let mut field: Slot = slot_with(16);
+        for version in &mut field.siblings {
+            version.provenance.lineage = Some(Arc::new(Lineage::default()));
+        }
+        let name: Path = Path::root().child(&[1; 1000]);
+        let mut keys: [Slots; 2] =
+            [(); 2].map(|()| vec![(Path::root(), slot_with(1)), (name.clone(), field.clone())]);
+        let mut loading = Footprint::default();
+        for slots in &mut keys {
+            loading = loading.for_next_key();
+            for (path, slot) in slots {
+                loading.add(DataType::Document, path, slot, &[]);
+            }
+        }
+        let loaded: usize = response_bytes(keys.iter().map(|slots| (DataType::Document, slots)));
+        assert_eq!(loaded, loading.bytes());
+        assert!(loaded > 2 * 16 * 6 * 1000);
     }
 
     #[test]

@@ -108,11 +108,11 @@ impl Group {
                 .0);
         }
         let (mut values, _) = data.read_items(items, read, Ok).await?;
-        let mut memory = data.hold_slots(&values.slots)?;
         let mut loaded = Vec::new();
         for (line, slots) in self.lines.iter().zip(&mut values.slots) {
             loaded.extend(self.key_to_read(line).map(|(lens, key)| (lens, key, slots)));
         }
+        let mut memory = data.hold_keys(&loaded)?;
         Box::pin(data.merge_keys(&mut loaded, &mut memory)).await?;
         data.run(move |_| self.write(values)).await
     }
