@@ -23,7 +23,7 @@ pub struct Page {
     pub expires_ms: Option<u64>,
     /// As in [`Watched`](super::Watched).
     pub tag: u64,
-    /// Names and values. Lists are ordered by position, and sorted sets by score. A stream has IDs and JSON arrays.
+    /// Names and values. Lists are ordered by position, and sorted sets by score. A stream has IDs and JSON arrays, which are truncated beyond 1 MiB.
     pub elements: Vec<(Bytes, Bytes)>,
     /// The start of the next page.
     pub next: Option<Bytes>,
@@ -63,15 +63,8 @@ impl Draft<'_> {
             }
             let element = key.element(&row)?;
             let (name, value): (Bytes, Bytes) = if page.kind == Some(Kind::Stream) {
-                let texts = serde_json::Value::from_iter(
-                    stream::fields(&element)
-                        .iter()
-                        .map(|word| names::text(word)),
-                );
-                (
-                    StreamId::of(&element.name).to_string().into(),
-                    names::bytes(&texts.to_string()),
-                )
+                let id: String = StreamId::of(&element.name).to_string();
+                (id.into(), json_array(&stream::fields(&element)))
             } else {
                 (element.name, element.value)
             };
@@ -80,6 +73,18 @@ impl Draft<'_> {
         }
         Ok(page)
     }
+}
+
+/// The first [`PAGE_BYTES`] of a stream entry's words. Their escapes could take six times the size of the entry.
+fn json_array(words: &[Bytes]) -> Bytes {
+    let mut room: usize = PAGE_BYTES;
+    let texts = words.iter().map_while(|word| {
+        let kept: &[u8] = &word[..word.len().min(room)];
+        let has_room: bool = room > 0;
+        room = room.saturating_sub(word.len() + 1);
+        has_room.then(|| names::text(kept))
+    });
+    names::bytes(&serde_json::Value::from_iter(texts).to_string())
 }
 
 /// The element's name and value in one stored version of a slot.
@@ -166,5 +171,22 @@ impl Assignment {
             }
         }
         calls
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_long_stream_entry_is_truncated() {
+        let short: [Bytes; 3] = ["f".into(), "".into(), "\u{1}".into()];
+        assert_eq!(json_array(&short), r#"["f","","\u0001"]"#);
+        for long in [
+            vec![Bytes::from(vec![1_u8; 4 * PAGE_BYTES]); 2],
+            vec![Bytes::new(); 3 * PAGE_BYTES],
+        ] {
+            assert!((PAGE_BYTES..7 * PAGE_BYTES).contains(&json_array(&long).len()));
+        }
     }
 }

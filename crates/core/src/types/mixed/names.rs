@@ -16,6 +16,23 @@ fn is_escape(letter: char) -> bool {
     ('\u{F77F}'..='\u{F7FF}').contains(&letter)
 }
 
+/// The length of [`text`] as a JSON string, without allocating.
+#[must_use]
+pub fn json_bytes(bytes: &[u8]) -> usize {
+    let letter_bytes = |letter: char| -> usize {
+        match letter {
+            '"' | '\\' | '\n' | '\r' | '\t' | '\u{8}' | '\u{C}' => 2,
+            '\0'..' ' => 6,
+            _ if is_escape(letter) => 3 * letter.len_utf8(),
+            _ => letter.len_utf8(),
+        }
+    };
+    let chunks = bytes.utf8_chunks().map(|chunk| {
+        chunk.valid().chars().map(letter_bytes).sum::<usize>() + 3 * chunk.invalid().len()
+    });
+    2 + chunks.sum::<usize>()
+}
+
 /// The text that stands for these bytes.
 #[must_use]
 pub fn text(bytes: &[u8]) -> Cow<'_, str> {

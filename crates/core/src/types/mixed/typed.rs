@@ -28,6 +28,10 @@ use crate::types::FieldKind;
 use crate::view::{self, Lens};
 use crate::{CollectionSpec, DataType, Level, Path, Value};
 
+/// Other regions rewrite a record whole, with all of its siblings, and cannot reject it. Each byte by which escapes exceed the
+/// largest value therefore needs this much allowance, so that a region with half the memory can apply the write.
+const OVERSIZED_COPIES: usize = 32;
+
 pub(super) struct TypedKey<'a> {
     source: Source<'a>,
     data_type: DataType,
@@ -109,6 +113,20 @@ impl<'a> TypedKey<'a> {
         self.kind == Kind::String && self.parts.iter().any(|part| part.length > 0)
     }
 
+    /// Counts what JSON adds to an edit, before it is rendered. The request's own reservation covers only its arguments.
+    fn count_escapes(&self, name: &[u8], value: Option<&[u8]>) -> Outcome<()> {
+        // A Register stores other bytes unchanged.
+        let value: Option<&[u8]> =
+            value.filter(|bytes| self.data_type == DataType::Map || str::from_utf8(bytes).is_ok());
+        let escapes = |bytes: &[u8]| -> usize { names::json_bytes(bytes) - bytes.len() - 2 };
+        let bytes: usize = escapes(name) + value.map_or(0, escapes);
+        // The entry and its batch each copy the intent, which is counted once it exists.
+        self.source.effort.keep(2 * bytes)?;
+        let json_bytes: usize = name.len() + value.map_or(0, <[u8]>::len) + bytes;
+        let excess: usize = json_bytes.saturating_sub(element::VALUE_BYTES_MAX);
+        (self.source.effort).check_memory(bytes + OVERSIZED_COPIES * excess)
+    }
+
     fn action(&self, edit: &Edit, is_cleared: bool) -> Outcome<Action> {
         let mut value = edit.sum.as_ref().or(edit.assigned.as_ref()).cloned();
         if value.is_none() && !is_cleared && !edit.resets {
@@ -120,6 +138,7 @@ impl<'a> TypedKey<'a> {
             let base = value.and_then(|base| numbers::integer(&base)).unwrap_or(0);
             value = Some(base.saturating_add(added).to_string().into());
         }
+        self.count_escapes(&edit.name, value.as_deref())?;
         let name = names::text(&edit.name);
         let field = self
             .members

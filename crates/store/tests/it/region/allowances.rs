@@ -75,6 +75,30 @@ fn the_names_of_a_map_count_but_not_its_values() {
 }
 
 #[test]
+fn the_escapes_of_a_typed_value_count_with_their_copies() {
+    let mut pair = Pair::new(None);
+    let set = |letter: &str| batch(&format!("hset m:k f {}", letter.repeat(100_000)), 0).intents();
+    assert_eq!(write(&mut pair.0, 1, &set("v")), Ok(()));
+    // The value and its JSON alone would fit.
+    check_needs_more(&mut pair.0, &set("\u{1}"));
+}
+
+#[test]
+fn a_typed_value_whose_json_exceeds_the_largest_value_needs_a_larger_node() {
+    let mut pair = Pair::new(None);
+    let mut set = |allowance_mib: u32, bytes: usize| {
+        let line: String = format!("hset m:k f {}", "\u{1}".repeat(bytes));
+        write(&mut pair.0, allowance_mib, &batch(&line, 0).intents())
+    };
+    assert_eq!(set(310, 2_500_000), Ok(()));
+    assert!(matches!(
+        set(310, 3_000_000),
+        Err(Rejection::NeedsMemory(_))
+    ));
+    assert_eq!(set(620, 3_000_000), Ok(()));
+}
+
+#[test]
 fn removals_count_if_a_batch_repeats_their_key() {
     let mut regions = regions_with(1, Level::NEWEST, UpdateDelete::UpdateWins);
     for half in 0..2 {
