@@ -25,7 +25,7 @@ use atoll_store::{Catalog, StoreError, resolved};
 
 use super::functions::Merged;
 use super::read::slots_of;
-use super::{Data, DataError, Resolved, lens};
+use super::{Data, DataError, Resolved, lens, redis_text};
 
 /// The kinds of rows.
 pub const KINDS: [&str; 7] = [
@@ -63,6 +63,8 @@ pub struct ConflictFilter {
     pub limit: usize,
     /// A page ends once its values have more.
     pub bytes_max: usize,
+    /// Whether the caller also shows Redis values as [text](redis_text).
+    pub has_text: bool,
 }
 
 /// Some rows, and the last of them when there are more.
@@ -81,6 +83,25 @@ struct Page {
     rows: Vec<Row>,
     /// The nearest place at which a source stopped, or at which the rows were truncated.
     next: Option<Place>,
+}
+
+impl Page {
+    /// Ends the page once the text of its Redis values exceeds `bytes_max`, and returns the size of that text.
+    fn limit_text(&mut self, bytes_max: usize) -> usize {
+        let mut bytes: usize = 0;
+        for (position, row) in self.rows.iter().enumerate() {
+            if bytes > bytes_max {
+                self.rows.truncate(position);
+                self.next = self.rows.last().map(Row::place);
+                break;
+            }
+            if let Row::Versions(row) = row {
+                bytes +=
+                    redis_text::versions_bytes(&row.conflict.row.at.path, &row.conflict.contents);
+            }
+        }
+        bytes
+    }
 }
 
 /// A row of the ledger.
@@ -516,14 +537,19 @@ impl Data {
             lens(&catalog, collection)?;
         }
         let (declared, listed) = (catalog.clone(), wanted.clone());
-        let (Page { mut rows, mut next }, vector) = self
+        let text_bytes_max: Option<usize> = wanted.has_text.then_some(wanted.bytes_max);
+        let (Page { mut rows, mut next }, text_bytes, vector) = self
             .long_read(
                 crate::Retains::PAGE,
                 move |_, read| listed.list(read, &declared, bounds.as_deref()),
-                |_, page, vector| Ok((page, vector)),
+                move |_, mut page: Page, vector| {
+                    let text_bytes: usize = text_bytes_max.map_or(0, |max| page.limit_text(max));
+                    Ok((page, text_bytes, vector))
+                },
             )
             .await?;
-        let mut memory: Reservation = self.hold_loaded(rows.iter().map(Row::bytes).sum())?;
+        let mut memory: Reservation =
+            self.hold_loaded(text_bytes + rows.iter().map(Row::bytes).sum::<usize>())?;
         let memory_max: usize = super::merging::page_memory_max(&memory);
         for position in 0..rows.len() {
             if memory.bytes() > memory_max {
@@ -732,6 +758,7 @@ mod tests {
                 effort_max,
                 limit,
                 bytes_max: usize::MAX,
+                has_text: false,
             };
             let mut listed: Vec<u64> = Vec::new();
             loop {

@@ -70,6 +70,7 @@ mod process;
 mod query_plan;
 mod read;
 mod record_loads;
+pub mod redis_text;
 pub mod requeue;
 mod resolved;
 pub mod restore;

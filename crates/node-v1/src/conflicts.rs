@@ -83,13 +83,11 @@ pub(crate) async fn search(http: V1, request: Request) -> Answer {
             "take, delete, ids and field apply only to /v1/inspect/resolutions",
         ));
     }
-    let show = if query.values == Some(true) {
-        readable
-    } else {
-        without_values
-    };
+    let has_text: bool = query.values == Some(true);
+    let show = if has_text { readable } else { without_values };
     let filter = ConflictFilter {
         has_records: true,
+        has_text,
         ..searched(&query)?
     };
     let (page, vector) = http.data().conflicts(filter, show).await?;
@@ -227,6 +225,7 @@ pub(super) fn wanted(query: &ConflictQuery) -> Result<ConflictFilter, Refused> {
         effort_max: usize::MAX,
         limit: super::query::limit(query.limit)?,
         bytes_max: ANSWER_BYTES_MAX / 2, // as of a page of keys
+        has_text: false,
     })
 }
 

@@ -25,9 +25,12 @@ use atoll_node_http::problem::Refused;
 
 /// One request compares for about so long.
 const COMPARED_FOR: Duration = Duration::from_secs(2);
+/// A request ends once the records of its differences are larger.
+const RECORD_BYTES_MAX: usize = 4 << 20;
 
 pub(super) async fn list(http: V1, request: Request) -> Answer {
     query::none(request.uri())?;
+    let _turn = http.0.comparing.acquire().await;
     let (repaired, open) = http
         .node()
         .comparing()
@@ -87,11 +90,15 @@ pub(super) async fn compare(http: V1, request: Request) -> Answer {
         next: None,
     };
     let until = node.host().clock.elapsed() + COMPARED_FOR;
+    let (mut record_bytes, mut turn) = (0_usize, None);
     while range.from < range.to
+        && record_bytes <= RECORD_BYTES_MAX
         && all.differences.len() < KEPT_MAX
         && node.host().clock.elapsed() < until
     {
-        let _turn = http.0.comparing.acquire().await;
+        // The last turn also covers the response.
+        drop(turn.take());
+        turn = Some(http.0.comparing.acquire().await);
         let mut judged = Box::pin(node.comparing().judge(range.clone()))
             .await
             .map_err(|why| Refused::new(Reason::WrongState, why))?;
@@ -106,6 +113,8 @@ pub(super) async fn compare(http: V1, request: Request) -> Answer {
                 .map(|region| catalog.regions.shown(*region)),
         );
         all.slots += judged.slots;
+        let copies = judged.differences.iter().flat_map(|(one, _)| &one.copies);
+        record_bytes += copies.map(|copy| copy.record.len()).sum::<usize>();
         all.differences.extend(
             judged
                 .differences

@@ -1,20 +1,19 @@
 //! Rows of the ledger as people read them.
 
-use atoll_api::http::{Conflict, ConflictVersion};
+use atoll_api::http::{Conflict, ConflictVersion, RawJson};
 use atoll_core::collection::Regions;
 use atoll_core::constraint::Constraint;
 use atoll_core::drops::Dropped;
 use atoll_core::provenance::Precedence;
 use atoll_core::revisions::Stored;
 use atoll_core::slot::Partner;
-use atoll_core::types::mixed::{Kind, inspect, names};
 use atoll_core::{CollectionName, Content, Dot, Key, Path, Timestamp, Value, Version};
 use atoll_store::revisions::conflicts::{self, Branches};
 use atoll_store::violations::Violation;
 use atoll_store::{Catalog, query};
 
 use super::shown::Shown;
-use atoll_node_data::{Row, Versions};
+use atoll_node_data::{Row, Versions, redis_text};
 
 pub(super) fn shown(catalog: &Catalog, row: &Row) -> Conflict {
     match row {
@@ -30,29 +29,24 @@ pub(super) fn shown(catalog: &Catalog, row: &Row) -> Conflict {
 pub(super) fn readable(catalog: &Catalog, row: &Row) -> Conflict {
     let mut conflict = shown(catalog, row);
     if let Row::Versions(row) = row {
-        for (version, content) in conflict.versions.iter_mut().zip(&row.conflict.contents) {
-            add_text(version, &row.conflict.row.at.path, content.as_ref());
-        }
+        add_text(
+            &mut conflict,
+            &row.conflict.row.at.path,
+            &row.conflict.contents,
+        );
     }
     conflict
 }
 
-pub(super) fn add_text(version: &mut ConflictVersion, path: &Path, content: Option<&Content>) {
-    if let Some(Content::Value(stored)) = content
-        && let Some(text) = redis_version(path, stored)
-    {
-        version.value = Shown::of(&text).value;
+/// `contents` has the order of the versions.
+pub(super) fn add_text(conflict: &mut Conflict, path: &Path, contents: &[Option<Content>]) {
+    for (version, content) in conflict.versions.iter_mut().zip(contents) {
+        if let Some(Content::Value(stored)) = content
+            && let Some(text) = redis_text::version_json(path, stored)
+        {
+            version.value = RawJson::from_string(text).ok();
+        }
     }
-}
-
-/// A stored version of a Redis element as a JSON string; `None` for other slots.
-pub(super) fn redis_version(path: &Path, stored: &Value) -> Option<Value> {
-    Kind::of(path)?;
-    inspect::split(path, &stored.data).map(|(_, value)| redis_text(&value))
-}
-
-pub(super) fn redis_text(bytes: &[u8]) -> Value {
-    Value::json(serde_json::json!(names::text(bytes)).to_string())
 }
 
 pub(super) fn without_values(catalog: &Catalog, row: &Row) -> Conflict {

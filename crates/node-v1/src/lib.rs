@@ -88,6 +88,7 @@ struct Shared {
     /// One permit. A declaration copies rules from the catalog, which another declaration must not change in the meantime.
     declaring: Semaphore,
     /// One permit. A comparison holds a chunk from every node, and a chunk can contain a value of the largest size.
+    /// So can the list of differences.
     comparing: Semaphore,
     /// One permit. Advice holds a page of the ledger between its reads.
     advising: Semaphore,

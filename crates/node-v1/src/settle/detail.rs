@@ -10,20 +10,23 @@ use atoll_api::http::{
     ConflictAction, ConflictDetail, ConflictResolution, InspectedValue, InspectionFailure,
     Question, RawJson,
 };
+use atoll_core::types::mixed::{Kind, names};
 use atoll_core::{Content, Value};
 use atoll_node_data::memory::Pool;
-use atoll_node_data::{Resolved, Row, Versions};
+use atoll_node_data::{Resolved, Row, Versions, redis_text};
 use atoll_node_http::Refused;
 
 use super::question::{Scope, Standing};
 use super::writes::{self, Choice};
 use crate::shown::Shown;
-use crate::{Answer, V1, conflicts, inspect, ledger_row, reply};
+use crate::{Answer, V1, conflicts, inspect, reply};
 
 /// Planning one version looks at all the others, so further versions get the result of the last planned one.
 const PLANNED_VERSIONS_MAX: usize = 8;
-/// The first read of a conflict reserves two copies of its values, and the second needs four beside them.
+/// The node must have room for this many copies of a conflict's values, because it reads them twice.
 const COPIES: usize = 6;
+/// A value is held as rendered, in the detail, and in the response.
+const TEXT_COPIES: usize = 3;
 
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -37,14 +40,14 @@ pub(crate) async fn get(http: V1, Path(id): Path<String>, request: Request) -> A
         return reply::json(StatusCode::OK, &of_record(&http, *row));
     }
     // Read first, so that its tag never covers a write that the question has not seen.
-    let recorded = Standing::read(&http, &id, Scope::Recorded).await?;
+    let mut recorded = Standing::read(&http, &id, Scope::Recorded).await?;
     http.data()
         .memory()
         .check(Pool::Reads, COPIES * recorded.bytes())?;
-    let standing = Standing::reread(&http, &id, Scope::Current).await?;
+    let standing = recorded.reread(&http, &id, TEXT_COPIES).await?;
     let mut detail = ConflictDetail::from(standing.question());
     if let Row::Versions(row) = &standing.row {
-        detail.resolution = resolution(&http, row).await?;
+        detail.resolution = resolution(&http, row, &mut recorded).await?;
         detail.replace_tag = recorded.tag();
         detail.current = recorded
             .contest
@@ -128,7 +131,12 @@ async fn rejection(http: &V1, standing: &Standing, choice: &Choice) -> Option<In
         .map(inspect::failure)
 }
 
-async fn resolution(http: &V1, row: &Versions) -> Result<Option<ConflictResolution>, Refused> {
+/// `recorded` reserves the memory for the result, which can be much larger than the row.
+async fn resolution(
+    http: &V1,
+    row: &Versions,
+    recorded: &mut Standing,
+) -> Result<Option<ConflictResolution>, Refused> {
     let (conflict, mut resolution) = (&row.conflict, ConflictResolution::default());
     let Some(mut time) = conflict.resolved else {
         return Ok(None);
@@ -156,8 +164,17 @@ async fn resolution(http: &V1, row: &Versions) -> Result<Option<ConflictResoluti
     (resolution.by, resolution.time) = (by.to_owned(), time.to_string());
     resolution.result = match content {
         Some(Content::Value(stored)) => {
-            let text = ledger_row::redis_version(&conflict.row.at.path, &stored);
-            Some(inspected(Some(&text.unwrap_or(stored))))
+            let (path, bytes, work) =
+                (&conflict.row.at.path, stored.data.len(), http.data().work());
+            recorded.reserve(TEXT_COPIES * bytes)?;
+            if Kind::of(path).is_some() {
+                let text_bytes: usize = work.run_sized(bytes, || names::json_bytes(&stored.data));
+                recorded.reserve(TEXT_COPIES * (text_bytes - bytes))?;
+            }
+            work.run_sized(bytes, || {
+                let text: Option<String> = redis_text::version_json(path, &stored);
+                Some(inspected(Some(&text.map_or(stored, Value::json))))
+            })
         }
         Some(Content::Tombstone) => Some(inspected(None)),
         Some(Content::Object) | None => None,

@@ -49,10 +49,10 @@ pub(super) async fn get_question(http: V1, Path(id): Path<String>, request: Requ
         &Head::read(http.node().identity().store, &parts.headers)?,
     )
     .await?;
-    reply::json(
-        StatusCode::OK,
-        &Standing::read(&http, &id, Scope::Current).await?.question(),
-    )
+    let mut standing: Standing = Standing::read(&http, &id, Scope::Current).await?;
+    // The question and the response each copy the text.
+    standing.reserve(2 * standing.text_bytes)?;
+    reply::json(StatusCode::OK, &standing.question())
 }
 
 pub(super) async fn settle(http: V1, request: Request) -> Answer {

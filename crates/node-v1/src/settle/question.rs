@@ -8,9 +8,10 @@ use atoll_api::http::{Conflict, Question, RawJson, Reason};
 use atoll_api::merge::{self, Json, Merged};
 use atoll_core::expiry::{self, Expiry};
 use atoll_core::intent::{Action, Intent, Precondition};
-use atoll_core::{CollectionName, Content, Key, depth, types, view};
+use atoll_core::types::mixed::{Kind, names};
+use atoll_core::{CollectionName, Content, Key, Path, Value, depth, types, view};
 use atoll_node_data::memory::{MemoryBudget, Pool, Reservation};
-use atoll_node_data::{Data, Found, Row, Versions, Wanted};
+use atoll_node_data::{Data, Found, Row, Versions, Wanted, redis_text};
 use atoll_node_http::Refused;
 
 use super::target::{self, SlotState, Target};
@@ -41,8 +42,10 @@ pub(super) struct Standing {
     pub(super) shown: Conflict,
     /// Of a row of versions that still disagree.
     pub(super) contest: Option<Contest>,
+    /// The size of the versions in `shown`, for a conflict between versions.
+    pub(super) text_bytes: usize,
     data: Data,
-    _memory: Option<Reservation>,
+    memory: Reservation,
     _turn: Option<OwnedSemaphorePermit>,
 }
 
@@ -107,18 +110,23 @@ async fn read_row(http: &V1, id: &str) -> Result<Row, Refused> {
 impl Standing {
     pub(super) async fn read(http: &V1, id: &str, scope: Scope) -> Result<Standing, Refused> {
         let row = read_row(http, id).await?;
+        let growth: usize = redis_path(&row).map_or(1, |_| redis_text::GROWTH_MAX);
         let mut bytes: usize = row.bytes();
         if bytes <= LARGE_BYTES {
             // A small row can be about a large object.
-            let standing: Standing = Standing::of(http, row, scope).await?;
+            let mut standing: Standing = Standing::of(http, row, scope).await?;
             bytes = standing.bytes();
             if bytes <= LARGE_BYTES {
-                return Ok(standing);
+                let current_bytes: usize = standing.measure_text();
+                if standing.text_bytes + current_bytes <= COPIES * LARGE_BYTES {
+                    standing.add_text();
+                    return Ok(standing);
+                }
             }
         } else {
             drop(row);
         }
-        Box::pin(Standing::read_large(http, id, scope, bytes)).await
+        Box::pin(Standing::read_large(http, id, scope, growth * bytes)).await
     }
 
     /// Reads the conflict again in its turn, so that a waiting request holds no values.
@@ -136,23 +144,49 @@ impl Standing {
             .await;
         let row: Row = read_row(http, id).await?;
         let mut memory: Reservation = budget.admit_now(Pool::Clients, COPIES * row.bytes())?;
-        let standing: Standing = Standing::of(http, row, scope).await?;
-        memory.resize_or_reject(COPIES * standing.bytes())?;
+        let mut standing: Standing = Standing::of(http, row, scope).await?;
+        let current_bytes: usize = standing.measure_text();
+        memory.resize_or_reject(COPIES * standing.bytes() + current_bytes + standing.text_bytes)?;
+        standing.add_text();
         Ok(Standing {
-            _memory: Some(memory),
+            memory,
             _turn: turn.ok(),
             ..standing
         })
     }
 
-    /// For a caller that holds an earlier read of the conflict, and would deadlock if it waited for a second turn.
-    pub(super) async fn reread(http: &V1, id: &str, scope: Scope) -> Result<Standing, Refused> {
+    /// Reads the current versions without a second turn, which would deadlock. This read reserves the `copies` of their text.
+    pub(super) async fn reread(
+        &mut self,
+        http: &V1,
+        id: &str,
+        copies: usize,
+    ) -> Result<Standing, Refused> {
         let row = read_row(http, id).await?;
-        Standing::of(http, row, scope).await
+        let mut standing: Standing = Standing::of(http, row, Scope::Current).await?;
+        let current_bytes: usize = standing.measure_text();
+        // The response has the current value of this read, which has one even if the conflict is resolved.
+        let slot: Option<&SlotState> = redis_path(&self.row)
+            .and(self.contest.as_ref())
+            .map(|it| &it.slot);
+        let shown: Option<&Value> = slot.and_then(|slot| slot.current.as_ref());
+        let current_bytes: usize = current_bytes.max(shown.map_or(0, |value| value.data.len()));
+        self.reserve(copies * (standing.text_bytes + current_bytes))?;
+        standing.add_text();
+        Ok(standing)
     }
 
+    /// Adds to the reservation, unless `bytes` is small.
+    pub(super) fn reserve(&mut self, bytes: usize) -> Result<(), Refused> {
+        if bytes > COPIES * LARGE_BYTES {
+            self.memory.resize_or_reject(self.memory.bytes() + bytes)?;
+        }
+        Ok(())
+    }
+
+    /// Without the text of Redis values.
     async fn of(http: &V1, row: Row, scope: Scope) -> Result<Standing, Refused> {
-        let (mut shown, mut contest) = (ledger_row::readable(&http.node().catalog(), &row), None);
+        let (mut shown, mut contest) = (ledger_row::shown(&http.node().catalog(), &row), None);
         if let Row::Versions(versions) = &row {
             contest = Box::pin(contest_of(http, versions, scope, &mut shown)).await?;
         }
@@ -160,10 +194,41 @@ impl Standing {
             row,
             shown,
             contest,
+            text_bytes: 0,
             data: http.data().clone(),
-            _memory: None,
+            memory: http.data().memory().empty(Pool::Clients),
             _turn: None,
         })
+    }
+
+    /// Sets `text_bytes`, and returns the size of the current Redis value as text.
+    fn measure_text(&mut self) -> usize {
+        let contest: Option<&Contest> = self.contest.as_ref();
+        let contents: &[Option<Content>] = contents(&self.row, contest);
+        let Some(path) = redis_path(&self.row) else {
+            self.text_bytes = contents.iter().flatten().map(Content::value_bytes).sum();
+            return 0;
+        };
+        self.data.work().run_sized(self.bytes(), || {
+            self.text_bytes = redis_text::versions_bytes(path, contents);
+            let current = contest.and_then(|it| it.slot.redis_value.as_deref());
+            current.map_or(0, names::json_bytes)
+        })
+    }
+
+    fn add_text(&mut self) {
+        let Some(path) = redis_path(&self.row) else {
+            return;
+        };
+        self.data.work().run_sized(self.bytes(), || {
+            let contents: &[Option<Content>] = contents(&self.row, self.contest.as_ref());
+            ledger_row::add_text(&mut self.shown, path, contents);
+            if let Some(Contest { slot, .. }) = &mut self.contest
+                && let Some(value) = slot.redis_value.take()
+            {
+                (slot.current).get_or_insert_with(|| Value::json(redis_text::json(&value)));
+            }
+        });
     }
 
     /// The size of its values. A row and its slot mostly have the same versions, so only the larger one counts.
@@ -251,6 +316,10 @@ impl Standing {
     }
 
     pub(super) fn question(&self) -> Question {
+        (self.data.work()).run_sized(self.text_bytes, || self.question_here())
+    }
+
+    fn question_here(&self) -> Question {
         let tag = self.tag();
         let Merged {
             value,
@@ -262,6 +331,24 @@ impl Standing {
             conflict: self.shown.clone(),
             tag,
         }
+    }
+}
+
+/// The slot of a row that is about a Redis element.
+fn redis_path(row: &Row) -> Option<&Path> {
+    let Row::Versions(row) = row else {
+        return None;
+    };
+    let path: &Path = &row.conflict.row.at.path;
+    Kind::of(path).map(|_| path)
+}
+
+/// The contents of the versions that are shown.
+fn contents<'a>(row: &'a Row, contest: Option<&'a Contest>) -> &'a [Option<Content>] {
+    match (row, contest) {
+        (_, Some(contest)) => &contest.contents,
+        (Row::Versions(row), None) => &row.conflict.contents,
+        (_, None) => &[],
     }
 }
 
@@ -313,14 +400,13 @@ async fn contest_of(
             .and_then(|at| versions.conflict.contents[at].clone())
             .unwrap_or_else(|| version.content.clone());
         let wins = at.and_then(|at| of_row[at].wins);
-        let mut one = ledger_row::version(
+        let one = ledger_row::version(
             &catalog.regions,
             version.dot,
             version.written(),
             Some(&content),
             wins,
         );
-        ledger_row::add_text(&mut one, &row.at.path, Some(&content));
         shown.versions.push(one);
         contents.push(Some(content));
     }

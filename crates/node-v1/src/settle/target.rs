@@ -15,7 +15,7 @@ use atoll_node_data::Found;
 use atoll_node_http::Refused;
 
 use super::question::{read_key, unchanged};
-use crate::{V1, ledger_row};
+use crate::V1;
 
 /// A larger Document is not kept for a PUT, once the operation `merge` is available.
 const REPLACEABLE_BYTES_MAX: usize = 128 << 10;
@@ -24,6 +24,8 @@ pub(super) struct SlotState {
     pub(super) versions: Vec<Version>,
     /// What readers get.
     pub(super) current: Option<Value>,
+    /// The value of a Redis element, until the memory for its text in `current` is reserved.
+    pub(super) redis_value: Option<Bytes>,
     /// The Document or object that contained the field is gone. Writing the field would create it again.
     pub(super) is_hidden: bool,
     /// Redis increments apply on top of the versions, and a resolution resets them.
@@ -56,7 +58,12 @@ impl SlotState {
         };
         let values = documents.into_iter().flatten().chain(&self.current);
         let versions = self.versions.iter().map(|one| one.content.value_bytes());
-        values.map(|value| value.data.len()).chain(versions).sum()
+        let pending = self.redis_value.iter().map(Bytes::len);
+        (values
+            .map(|value| value.data.len())
+            .chain(versions)
+            .chain(pending))
+        .sum()
     }
 }
 
@@ -83,7 +90,8 @@ pub(super) async fn read(http: &V1, at: &SlotName) -> Result<SlotState, Refused>
     let current = inspect::current(&at.path, &slot).filter(|_| seen.kind == Some(kind));
     Ok(SlotState {
         versions: slot.visible().cloned().collect(),
-        current: current.map(|value| ledger_row::redis_text(&value)),
+        current: None,
+        redis_value: current,
         is_hidden: false,
         has_increments: slot.counter.is_live(),
         target: Target::Redis(kind, seen),
@@ -147,6 +155,7 @@ fn of_key(found: &Found<'_>, key: &Key, path: &Path) -> SlotState {
         });
     }
     SlotState {
+        redis_value: None,
         versions: slot_at(path)
             .map(|slot| slot.visible().cloned().collect())
             .unwrap_or_default(),

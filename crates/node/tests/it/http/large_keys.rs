@@ -1,9 +1,9 @@
-//! Short requests about large keys: conflicts in large Documents, violations with large values, and repeated keys in a read.
+//! Short requests about large keys: conflicts in large Documents, violations with large values, escaped text, and repeated keys in a read.
 
 use std::time::Duration;
 
 use atoll_core::Content;
-use atoll_node_host::memory::{MemoryBudget, Pool};
+use atoll_node_host::memory::{MemoryBudget, Pool, Reservation};
 use atoll_store::violations::{self, Violation};
 use reqwest::{Method, Response, StatusCode};
 use serde_json::{Map, Value, json};
@@ -12,6 +12,8 @@ use super::support::{Store, header, refusal};
 use crate::support::until;
 
 const COLLECTIONS: &str = "[{name: docs, type: Document, conflicts: {policy: KeepSiblings}}, \
+     {name: cache, type: Mixed}, \
+     {name: merged, type: Document, conflicts: {policy: Custom, merge: {source: 'const merge = () => 1'}}}, \
      {name: strict, type: Document, conflicts: {updateDelete: DeleteWins}}, \
      {name: users, type: Document, fields: [{path: /name, unique: true, enforce: false}]}]";
 
@@ -20,22 +22,13 @@ async fn a_conflict_reserves_a_large_object_but_not_the_document_around_a_field(
     let store: Store = Box::pin(start_with_document("docs")).await;
     let field: String = race(&store, "docs", json!({"x": 1}), Some(json!({"x": 2}))).await;
     let (update, delete) = (json!({"o": {"n": 1}}), json!({"o": null}));
-    let budget: &MemoryBudget = &store.running.node().host().memory;
-    // The pool, and all that it can borrow.
-    let fill = || {
-        [
-            budget.capacity(Pool::Clients),
-            budget.plan().request_bytes_max() / 4,
-        ]
-        .map(|bytes| budget.admit_now(Pool::Clients, bytes).unwrap())
-    };
-    let held = fill();
+    let held = fill(&store);
     store.json(&format!("/v1/conflicts/{field}/question")).await;
     drop(held);
 
     let object: String = race(&store, "docs", update, Some(delete)).await;
     let path: String = format!("/v1/conflicts/{object}/question");
-    let held = fill();
+    let held = fill(&store);
     let rejection: (u16, String) = refusal(store.get(&path).await).await;
     assert_eq!(rejection, (503, "Overloaded".to_owned()));
     drop(held);
@@ -129,6 +122,143 @@ async fn a_repeated_key_is_read_once_and_counts_each_time_in_the_response() {
     let rejection: (u16, String) = refusal(read(&store, &vec!["text"; 10_000]).await).await;
     assert_eq!(rejection, (413, "TooLarge".to_owned()));
     store.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_read_in_two_steps_reserves_the_escapes_of_names() {
+    let store: Store = Store::start_limited(256, COLLECTIONS).await;
+    let document = |letter: &str| -> Value {
+        Value::Object(Map::from_iter(
+            (0..100).map(|n| (format!("{n}{}", letter.repeat(250)), json!(0))),
+        ))
+    };
+    for collection in ["docs", "merged"] {
+        for (key, letter) in [("plain", "x"), ("escaped", "\u{1}")] {
+            let path: String = format!("/v1/collections/{collection}/keys/{key}");
+            store.done(Method::PUT, &path, &document(letter)).await;
+        }
+    }
+    let paths = |key: &str| -> [String; 3] {
+        [
+            format!(
+                "/v1/collections/docs/keys?prefix={key}&filter=%7B%22a%22:%7B%22$exists%22:false%7D%7D"
+            ),
+            format!("/v1/collections/merged/keys?prefix={key}"),
+            format!("/v1/collections/merged/keys/{key}"),
+        ]
+    };
+    let held = fill(&store);
+    for (plain, escaped) in paths("plain").iter().zip(&paths("escaped")) {
+        store.json(plain).await;
+        assert_eq!(store.get(escaped).await.status(), 503, "{escaped}");
+    }
+    store.json("/v1/collections/docs/keys/escaped").await;
+    drop(held);
+    for path in paths("escaped") {
+        assert!(store.json(&path).await.to_string().len() > 150_000);
+    }
+    store.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_conflict_reserves_the_text_of_redis_values() {
+    let store: Store = Store::start_limited(256, COLLECTIONS).await;
+    let context: String = header(
+        &store.get("/v1/collections/cache/keys/k").await,
+        "atoll-context",
+    );
+    let values: [String; 2] = ["\u{1}", "\u{2}"].map(|letter| letter.repeat(25_000));
+    for value in &values {
+        let request = store.ask(Method::PUT, "/v1/collections/cache/keys/k");
+        let request = request
+            .header("atoll-context", &context)
+            .json(&json!({"string": value}));
+        assert_eq!(request.send().await.unwrap().status(), StatusCode::OK);
+    }
+    let held = fill(&store);
+    let list: Value = store.json("/v1/conflicts").await;
+    let id: &str = list["conflicts"][0]["id"].as_str().unwrap();
+    let routes: [(String, &str); 3] = [
+        ("/v1/inspect/conflicts?values=true".into(), "/conflicts/0"),
+        (format!("/v1/conflicts/{id}/question"), "/conflict"),
+        (format!("/v1/inspect/conflicts/{id}"), "/conflict"),
+    ];
+    for (path, _) in &routes {
+        assert_eq!(store.get(path).await.status(), 503, "{path}");
+    }
+    drop(held);
+    for (path, pointer) in &routes {
+        let response: Value = store.json(path).await;
+        let versions: &Value = &response.pointer(pointer).unwrap()["versions"];
+        assert!(versions[0]["value"] == values[0] && versions[1]["value"] == values[1]);
+    }
+    store.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_small_conflict_reserves_the_text_of_the_write_that_resolved_it() {
+    let store: Store = Store::start_limited(256, COLLECTIONS).await;
+    let key: &str = "/v1/collections/cache/keys/k";
+    let context: String = header(&store.get(key).await, "atoll-context");
+    for value in ["a", "b"] {
+        let request = store
+            .ask(Method::PUT, key)
+            .header("atoll-context", &context);
+        let response = request.json(&json!({"string": value})).send().await;
+        assert_eq!(response.unwrap().status(), StatusCode::OK);
+    }
+    let list: Value = store.json("/v1/conflicts").await;
+    let path: String = format!(
+        "/v1/inspect/conflicts/{}",
+        list["conflicts"][0]["id"].as_str().unwrap()
+    );
+    let escaped: String = "\u{1}".repeat(100_000);
+    for value in [escaped.as_str(), "c"] {
+        store
+            .done(Method::PUT, key, &json!({"string": value}))
+            .await;
+    }
+    let held = fill(&store);
+    assert_eq!(store.get(&path).await.status(), 503);
+    drop(held);
+    assert!(store.json(&path).await["resolution"]["result"]["value"] == escaped);
+    store.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_text_of_redis_values_ends_a_page_of_conflicts() {
+    let store: Store = Store::start_limited(256, COLLECTIONS).await;
+    let context: String = header(
+        &store.get("/v1/collections/cache/keys/k").await,
+        "atoll-context",
+    );
+    for (key, letter) in (0..6).flat_map(|key| [(key, "\u{1}"), (key, "\u{2}")]) {
+        let request = store.ask(Method::PUT, &format!("/v1/collections/cache/keys/{key}"));
+        let request = request.header("atoll-context", &context);
+        let response = request
+            .json(&json!({"string": letter.repeat(170_000)}))
+            .send()
+            .await;
+        assert_eq!(response.unwrap().status(), StatusCode::OK);
+    }
+    let rows = |page: &Value| -> usize { page["conflicts"].as_array().unwrap().len() };
+    assert_eq!(rows(&store.json("/v1/inspect/conflicts").await), 6);
+    let first: Value = store.json("/v1/inspect/conflicts?values=true").await;
+    let next: &str = first["next"].as_str().unwrap();
+    let second: Value =
+        (store.json(&format!("/v1/inspect/conflicts?values=true&since={next}"))).await;
+    assert_eq!((rows(&first), rows(&second)), (4, 2));
+    store.running.stop().await;
+}
+
+/// Reserves the `clients` pool, and all that it can borrow.
+fn fill(store: &Store) -> [Reservation; 2] {
+    let budget: &MemoryBudget = &store.running.node().host().memory;
+    [
+        budget.capacity(Pool::Clients),
+        budget.plan().request_bytes_max() / 4,
+    ]
+    .map(|bytes| budget.admit_now(Pool::Clients, bytes).unwrap())
 }
 
 /// Starts a small node. The key `k` has an object `o` of 1.5 MB, whose tree is estimated at over 40 MB.
