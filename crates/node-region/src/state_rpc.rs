@@ -10,7 +10,7 @@ use http::{HeaderMap, Method};
 use prost::Message;
 
 use atoll_api::http::Problem;
-use atoll_client::{Dialer, NodeClient, Transfer, progress};
+use atoll_client::{ClientError, Dialer, NodeClient, Transfer, progress};
 use atoll_core::RegionName;
 use atoll_core::wire::pb;
 use atoll_store::copy::{self, Question};
@@ -156,6 +156,23 @@ impl Peer {
         self.send(&request).await
     }
 
+    /// Like [`Peer::ask`]. `None` if the response is longer than `bytes_max`.
+    pub(crate) async fn ask_up_to<M: Message + Default>(
+        &mut self,
+        raft: &RaftNode,
+        board: &LinkBoard,
+        wants: Wants,
+        bytes_max: usize,
+    ) -> Result<Option<M>, String> {
+        let request = self.request(raft, board, wants);
+        let mut transfer = self.open(&request).await?;
+        let read = progress::timeout(ANSWER_WITHIN, transfer.read_to_end(bytes_max)).await;
+        match read.map_err(|e| e.to_string())? {
+            Err(ClientError::TooLong { .. }) => Ok(None),
+            sealed => self.unseal(&sealed.map_err(|e| e.to_string())?).map(Some),
+        }
+    }
+
     /// Requests the chunks for consecutive questions.
     pub(crate) async fn chunks(
         &mut self,
@@ -191,7 +208,11 @@ impl Peer {
         let sealed = read
             .map_err(|e| e.to_string())?
             .map_err(|e| e.to_string())?;
-        copy::unseal(&sealed).ok_or_else(|| {
+        self.unseal(&sealed)
+    }
+
+    fn unseal<M: Message + Default>(&self, sealed: &Bytes) -> Result<M, String> {
+        copy::unseal(sealed).ok_or_else(|| {
             format!(
                 "{} sent a response that does not match its digest",
                 self.region

@@ -4,6 +4,7 @@
 //! of the log. What is compared is a function of those entries: siblings and sums, not history or marks of conflicts.
 
 mod discounts;
+mod sharing;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -28,6 +29,7 @@ use atoll_core::state::{ConflictId, LedgerRow, ReadState, SlotName, WriteState};
 use atoll_core::wire::{self, pb};
 use atoll_core::{Dot, Entry, Path, Slot, VersionVector};
 
+pub use self::sharing::SharedValues;
 use crate::engine::{Family, Read};
 use crate::error::StoreError;
 use crate::part::{self, Part, Size};

@@ -1,6 +1,7 @@
 //! Copies a counter's discount records from a correct node, before the counter is repaired.
 
 use bytes::Bytes;
+use futures_util::StreamExt as _;
 
 use atoll_core::{RegionName, ReplicaId};
 use atoll_store::Upkeep;
@@ -60,7 +61,8 @@ impl Comparing {
             return Ok(page);
         }
         let region: Option<RegionName> = self.raft.catalog().regions.name(replica).cloned();
-        let answers: Vec<Answer> = self.ask_all(region.iter(), range, of).await;
+        let answers = self.ask_all(&Vec::from_iter(&region), range, of);
+        let answers: Vec<Answer> = answers.collect().await;
         answers
             .into_iter()
             .find(|answer| answer.node == *node && answer.replica == replica.0)

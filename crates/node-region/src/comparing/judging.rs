@@ -6,12 +6,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{Stream, StreamExt as _, future};
+use tokio::sync::Semaphore;
 
 use atoll_client::progress;
+use atoll_core::member::Member;
 use atoll_core::{RegionName, ReplicaId, Slot, VersionVector};
 use atoll_replication::comparing::{self, Vote};
-use atoll_store::compare::{self, Excerpt, Records, Repair};
+use atoll_store::compare::{self, Excerpt, Records, Repair, SharedValues};
 use atoll_store::engine::Read;
 use atoll_store::records::difference::{Difference, KEPT_MAX, SlotCopy};
 use atoll_store::records::{pending_repair, slot, slot_key};
@@ -31,6 +34,8 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(8);
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 /// Bytes of copies in one command; the last slot may go beyond.
 const REPAIR_BYTES: usize = 1 << 20;
+/// Longer responses are received one at a time. A chunk can end with a record of any size.
+const SHORT_RESPONSE_BYTES: usize = 2 << 20;
 
 /// What a look at some slots has found.
 pub struct Judged {
@@ -162,17 +167,10 @@ impl Comparing {
         let members = super::with_data(&catalog);
         // Every node applies at least these entries before it responds.
         let read_at: VersionVector = (*self.raft.vector()).clone();
-        let mut answers = self
-            .ask_all(
-                members.iter().map(|member| &member.region),
-                &range,
-                Bytes::new(),
-            )
-            .await;
+        let others: Vec<Witness> = Box::pin(self.witnesses(&members, &range)).await?;
         let members: Vec<ReplicaId> = members.iter().map(|member| member.replica).collect();
-        answers.retain(|answer| members.contains(&ReplicaId(answer.replica)));
-        for answer in &answers {
-            self.reach_vector(answer.records.vector.clone()).await?;
+        for witness in &others {
+            self.reach_vector(witness.slots.vector().into()).await?;
         }
         let (own, asked, now_ms) = (
             (self.raft.me.name.clone(), me),
@@ -183,7 +181,7 @@ impl Comparing {
         let ((mut judged, vector), _) = self
             .timed(move |read| {
                 let _turn = turn;
-                let (witnesses, vector) = at_one_vector(read, own, asked, answers)?;
+                let (witnesses, vector) = at_one_vector(read, own, asked, others)?;
                 Ok((weigh(&witnesses, &members, now_ms), vector))
             })
             .await?;
@@ -195,12 +193,41 @@ impl Comparing {
         Ok(judged)
     }
 
-    pub(super) async fn ask_all(
-        &self,
-        regions: impl Iterator<Item = &RegionName>,
+    /// The other nodes' copies of the first slots of a range.
+    async fn witnesses(&self, members: &[&Member], range: &Range) -> Result<Vec<Witness>, String> {
+        let regions = Vec::from_iter(members.iter().map(|member| &member.region));
+        let mut answers = self.ask_all(&regions, range, Bytes::new());
+        let (mut shared, mut witnesses) = (SharedValues::default(), Vec::<Witness>::new());
+        while let Some(answer) = answers.next().await {
+            let (node, region, records) = (answer.node, ReplicaId(answer.replica), answer.records);
+            // Two addresses may lead to one node.
+            let is_known: bool =
+                (witnesses.iter()).any(|one| (&one.node, one.region) == (&node, region));
+            if !is_known && members.iter().any(|member| member.replica == region) {
+                let slots = self
+                    .host
+                    .surroundings
+                    .work
+                    .run_sized(records.bytes(), || shared.decode(records));
+                let slots: Excerpt = slots.map_err(|error| error.to_string())?;
+                witnesses.push(Witness {
+                    node,
+                    region,
+                    slots,
+                });
+            }
+        }
+        witnesses.sort_by(|a, b| (&a.node, a.region).cmp(&(&b.node, b.region)));
+        Ok(witnesses)
+    }
+
+    /// The responses of the other nodes of some regions, as they arrive.
+    pub(super) fn ask_all<'a>(
+        &'a self,
+        regions: &[&RegionName],
         range: &Range,
         discounts_of: Bytes,
-    ) -> Vec<Answer> {
+    ) -> impl Stream<Item = Answer> + Send + Unpin + use<'a> {
         let question = Question {
             range: range.clone(),
             vector: (&*self.raft.vector()).into(),
@@ -221,7 +248,8 @@ impl Comparing {
             false => self.members.addresses_of(region),
         };
         let peers: Vec<_> = regions
-            .flat_map(|region| {
+            .iter()
+            .flat_map(|&region| {
                 addresses(region).into_iter().map(|address| {
                     Peer::at(
                         self.host.dialer_for(region, Purpose::AntiEntropy),
@@ -231,23 +259,28 @@ impl Comparing {
                 })
             })
             .collect();
-        let asked = peers.into_iter().map(|mut peer| {
-            let question = Wants::Compare(question.clone());
-            async move {
-                progress::timeout(
-                    ANSWER_WITHIN,
-                    peer.ask::<Answer>(&self.raft, &self.board, question),
-                )
-                .await
-                .ok()?
-                .ok()
-            }
-        });
-        let mut answers: Vec<Answer> = join_all(asked).await.into_iter().flatten().collect();
-        // Two addresses may lead to one node.
-        answers.sort_by(|a, b| (&a.node, a.replica).cmp(&(&b.node, b.replica)));
-        answers.dedup_by(|a, b| (&a.node, a.replica) == (&b.node, b.replica));
-        answers
+        let turn: Arc<Semaphore> = Arc::new(Semaphore::new(1));
+        let asked = (peers.into_iter())
+            .map(|peer| self.ask_in_turn(peer, question.clone(), Arc::clone(&turn)));
+        let responses = FuturesUnordered::from_iter(asked);
+        responses.filter_map(future::ready).boxed()
+    }
+
+    /// Only a long response needs the `turn`, so unreachable nodes time out together.
+    async fn ask_in_turn(
+        &self,
+        mut peer: Peer,
+        question: Question,
+        turn: Arc<Semaphore>,
+    ) -> Option<Answer> {
+        let wants = || Wants::Compare(question.clone());
+        let short = peer.ask_up_to(&self.raft, &self.board, wants(), SHORT_RESPONSE_BYTES);
+        if let Some(answer) = progress::timeout(ANSWER_WITHIN, short).await.ok()?.ok()? {
+            return Some(answer);
+        }
+        let _permit = turn.acquire().await;
+        let long = peer.ask(&self.raft, &self.board, wants());
+        progress::timeout(ANSWER_WITHIN, long).await.ok()?.ok()
     }
 
     /// Returns the slots that it has not repaired.
@@ -363,11 +396,11 @@ fn at_one_vector(
     read: &dyn Read,
     (node, region): (String, ReplicaId),
     range: Range,
-    answers: Vec<Answer>,
+    others: Vec<Witness>,
 ) -> Result<(Vec<Witness>, VersionVector), StoreError> {
-    let to = answers
+    let to = others
         .iter()
-        .map(|answer| answer.records.to.clone())
+        .map(|other| other.slots.to().clone())
         .fold(range.to, Ord::min);
     let (mine, vector) = (
         Records::read(read, range.from, to)?.decode()?,
@@ -378,15 +411,10 @@ fn at_one_vector(
         region,
         slots: mine,
     }];
-    for answer in answers {
-        let mut slots = answer.records.decode()?;
-        slots.cut(witnesses[0].slots.to());
-        slots.advance(read, &vector)?;
-        witnesses.push(Witness {
-            node: answer.node,
-            region: ReplicaId(answer.replica),
-            slots,
-        });
+    for mut other in others {
+        other.slots.cut(witnesses[0].slots.to());
+        other.slots.advance(read, &vector)?;
+        witnesses.push(other);
     }
     for witness in &mut witnesses {
         witness.slots.hide_deleted_databases(read)?;
@@ -474,12 +502,12 @@ fn weigh_slot(
     slots: &[&Slot],
     members: &[ReplicaId],
 ) -> Option<(Vec<SlotCopy>, Vec<ReplicaId>)> {
-    let records: Vec<Vec<u8>> = slots.iter().map(|slot| compare::canonical(slot)).collect();
     // A copy goes by the place of the first witness that has it.
-    let firsts: Vec<usize> = records
-        .iter()
-        .filter_map(|record| records.iter().position(|other| other == record))
+    let mut distinct: BTreeMap<Vec<u8>, usize> = BTreeMap::new();
+    let firsts: Vec<usize> = (slots.iter().enumerate())
+        .map(|(place, slot)| *distinct.entry(compare::canonical(slot)).or_insert(place))
         .collect();
+    drop(distinct);
     if !slots[0].is_damaged && firsts.iter().all(|first| *first == 0) {
         return None;
     }
