@@ -13,7 +13,7 @@ from concurrent.futures import Future, ThreadPoolExecutor, wait
 from functools import partial
 
 from nodes import COLLECTIONS, Node
-from protocols import TIMEOUT_SECONDS, Request, redis, web
+from protocols import TIMEOUT_SECONDS, Request, redis, retry, web
 from workloads import MIB, Prepared, Routes, Workloads
 
 # A node of 512 MiB allows a write 310 MiB.
@@ -73,6 +73,15 @@ def largest_write(routes: Routes, shrink: int, nodes: list[Node]) -> Workloads:
         with ThreadPoolExecutor(len(origins)) as threads:
             return all(threads.map(write_until_served, origins))
 
+    def escaped_siblings(_node: Node) -> bool:
+        """All siblings share one record, which each region rewrites for each of them."""
+        def write(origin: Node) -> bool:
+            request = redis(["SET", "register:siblings", origin.region.encode().ljust(2_500_000 // shrink, b"\x01")])
+            return all(request(origin) or retry(request, origin) for _ in range(2))
+
+        with ThreadPoolExecutor(len(origins)) as threads:
+            return all(threads.map(write, origins))
+
     def relay(node: Node) -> bool:
         """The small region must send each entry while it applies the next ones."""
         def switch_links(operation: str) -> None:
@@ -110,6 +119,7 @@ def largest_write(routes: Routes, shrink: int, nodes: list[Node]) -> Workloads:
     yield "redis:sets with the largest allowance, beside stalled clients", send
     yield "redis:keys COPY with the largest entries, in conflict", conflict
     yield "redis:keys COPY with the largest entries, relayed by the small region", relay
+    yield "redis:strings with escaped siblings in a Register", escaped_siblings
 
 
 @contextlib.contextmanager

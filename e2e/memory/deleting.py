@@ -14,10 +14,10 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
 
-from features import Operation, fetch
+from features import Operation
 from nodes import COLLECTIONS, NAMES, Node, configure, free_ports
 from probes import Probe
-from protocols import Request, redis, web
+from protocols import Request, fetch, redis, web
 from run import FAILED, SMALL_WRITE, has, last_cells, restart_and_verify, row, wait_for_replication, wait_until
 
 PARTS = 50

@@ -1,14 +1,12 @@
 """Requests whose cost depends on a collection's options, on conflicts, or on the number of keys and channels that they name."""
 
-import contextlib
-import http.client
 import itertools
 import json
 import time
 from collections.abc import Iterable, Iterator
 
 from nodes import Node
-from protocols import TIMEOUT_SECONDS, WHOLE_TEXT, Request, redis, rejected, web, websocket
+from protocols import WHOLE_TEXT, Request, fetch, redis, rejected, web, websocket
 from workloads import SMALL_READ, EachRow, Prepared, Workloads, after, first_few, varint
 
 Operation = dict[str, object]
@@ -216,10 +214,3 @@ def concurrently(batches: Iterable[list[Operation]]) -> Iterator[Request]:
         return send
 
     return map(with_context, batches)
-
-
-def fetch(node: Node, path: str) -> tuple[int, http.client.HTTPMessage, bytes]:
-    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.port, timeout=TIMEOUT_SECONDS)) as connection:
-        connection.request("GET", path)
-        response = connection.getresponse()
-        return response.status, response.headers, response.read()

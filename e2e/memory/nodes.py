@@ -119,6 +119,6 @@ def configure(directory: Path, ports: dict[str, list[int]], parent_group: Path |
                       for region in LIMITS_MIB if region != node.region],
             "topology": {"type": "AllToAll", "regions": list(LIMITS_MIB)},
             "collections": COLLECTIONS,
-            "redis": {"listen": f"127.0.0.1:{node.redis_port}", "databases": ["mixed"], "prefixes": {"map:": "map", "set:": "set"}},
+            "redis": {"listen": f"127.0.0.1:{node.redis_port}", "databases": ["mixed"], "prefixes": {f"{name}:": name for name in ("map", "set", "register")}},
         }))
     return nodes

@@ -67,6 +67,13 @@ def web(method: str, path: str, body: object = None, media: str = "application/j
     return send
 
 
+def fetch(node: Node, path: str) -> tuple[int, http.client.HTTPMessage, bytes]:
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.port, timeout=TIMEOUT_SECONDS)) as connection:
+        connection.request("GET", path)
+        response = connection.getresponse()
+        return response.status, response.headers, response.read()
+
+
 def rejected(status: int, details: bytes) -> bool:
     """Records a retryable HTTP error, and fails the workload on any other."""
     assert status in (429, 503), f"{status} {details[:400]!r}"

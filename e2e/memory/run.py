@@ -74,9 +74,9 @@ def main() -> None:
 
 
 def check(options: argparse.Namespace, nodes: list[Node], archive: str, progress: Progress, run_row: Callable[[str, Request, int, bool], str]) -> None:
-    def plan(shrink: int, conflict: str) -> dict[str, workloads.Workloads]:
+    def plan(shrink: int, conflicts: list[str]) -> dict[str, workloads.Workloads]:
         return dict(zip(GROUPS, [
-            workloads.conflicts(conflict), workloads.keys(shrink), workloads.commands(shrink), workloads.databases(shrink),
+            workloads.conflicts(*conflicts), workloads.keys(shrink), workloads.commands(shrink), workloads.databases(shrink),
             workloads.texts(shrink), features.everything(shrink), workloads.grown(shrink), workloads.copies(routes, archive, shrink),
             control.everything(routes, shrink, nodes), contention.largest_write(routes, shrink, nodes),
         ], strict=True))
@@ -84,16 +84,16 @@ def check(options: argparse.Namespace, nodes: list[Node], archive: str, progress
     for node in nodes:
         wait_until(partial(has, node, "/readyz"), nodes)
     routes = workloads.routes_of(fetch(nodes[0], "/v1/openapi.json"))
-    names = [name for group in plan(1000, "").values() for name, _ in group]
+    names = [name for group in plan(1000, ["", ""]).values() for name, _ in group]
     missing = workloads.required(routes) - {name.split()[0] for name in names}
     assert not missing, f"add workloads for {sorted(missing)}"
     assert len(set(names)) == len(names), "two workloads have the same name"
-    conflict = progress.once("conflict", partial(make_conflicts, nodes, routes, options.shrink))
+    conflicts = progress.once("conflicts", partial(make_conflicts, nodes, routes, options.shrink)).split()
     wait_for_replication(nodes)
     columns = ["Request", "Served", "Health check, ms", "Small write, ms", "In another region, ms", "Time, s"]
     columns += [*(f"{node.name}, MiB" for node in nodes), "Result"]
     print(row(*columns), row(*["---"] * len(columns)), sep="\n")
-    for group, planned in plan(options.shrink, conflict).items():
+    for group, planned in plan(options.shrink, conflicts).items():
         for name, request in planned if group in options.only else ():
             # The workloads of `contention` start their own clients, and cannot be repeated.
             for clients in [1] if group == "contention" else sorted({1, options.clients}):
@@ -122,7 +122,7 @@ def restart_and_verify(program: str, nodes: list[Node]) -> str:
 
 
 def make_conflicts(nodes: list[Node], routes: workloads.Routes, shrink: int) -> str:
-    """Writes large values concurrently in two regions, and returns the ID of a conflict."""
+    """Writes large values concurrently in two regions, and returns the IDs of a Register's conflict and a Redis key's."""
     def switch_links(operation: str) -> None:
         for peer in LIMITS_MIB.keys() - {nodes[0].region}:
             wait_until(partial(web("POST", routes[operation][1].replace("{name}", f"{peer}:{nodes[0].region}")), nodes[0]), nodes)
@@ -135,7 +135,8 @@ def make_conflicts(nodes: list[Node], routes: workloads.Routes, shrink: int) -> 
         assert workloads.conflicting_write(node.region, shrink)(node)
     switch_links("resumeLink")
     wait_for_replication(nodes)
-    return str(json.loads(fetch(nodes[0], "/v1/conflicts?collection=register&values=false"))["conflicts"][0]["id"])
+    pages = (fetch(nodes[0], f"/v1/conflicts?collection={name}&values=false") for name in ("register", "mixed"))
+    return " ".join(json.loads(page)["conflicts"][0]["id"] for page in pages)
 
 
 def measure(

@@ -13,7 +13,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 from nodes import Node
-from protocols import BYTES, LAST_RESPONSE, RETRYING, WHOLE_TEXT, Request, finished_job, redis, web, websocket
+from protocols import BYTES, LAST_RESPONSE, RETRYING, WHOLE_TEXT, Request, fetch, finished_job, redis, rejected, web, websocket
 
 Workloads = Iterator[tuple[str, Request]]
 Routes = dict[str, tuple[str, str]]
@@ -175,10 +175,12 @@ def after(setup: Iterable[Request], request: Request) -> Request:
 
 def conflicting_write(region: str, shrink: int) -> Request:
     value = region[0] * (MIB // shrink - 2)
-    return web("POST", "/v1/batch", {"operations": [{"collection": "register", "key": str(n), "put": value} for n in range(15)]})
+    registers = web("POST", "/v1/batch", {"operations": [{"collection": "register", "key": str(n), "put": value} for n in range(15)]})
+    # JSON has six bytes for each control character.
+    return in_sequence(registers, redis(["SET", "escaped-conflict", region.encode().ljust(8 * MIB // shrink, b"\x01")]))
 
 
-def conflicts(conflict_id: str) -> Workloads:
+def conflicts(conflict_id: str, redis_id: str) -> Workloads:
     yield "listConflicts", web("GET", "/v1/conflicts?limit=10000")
     yield "getConflict", web("GET", f"/v1/conflicts/{conflict_id}")
     yield "getQuestion", web("GET", f"/v1/conflicts/{conflict_id}/question")
@@ -189,6 +191,25 @@ def conflicts(conflict_id: str) -> Workloads:
     yield "getAdvice", web("GET", "/v1/advice")
     yield "previewPolicy", web("POST", "/v1/collections/register/preview", {"conflicts": {"policy": "LastWriterWins"}})
     yield "settleConflicts", web("POST", "/v1/conflicts/settle", {"collection": "register", "take": "eu"}, also=[409, 412])
+    for name, path in {
+        "getConflict": f"/v1/conflicts/{redis_id}",
+        "getQuestion": f"/v1/conflicts/{redis_id}/question",
+        "searchConflicts": "/v1/inspect/conflicts?collection=mixed&values=true",
+        "inspectConflict": f"/v1/inspect/conflicts/{redis_id}",
+        "previewResolutions": "/v1/inspect/resolutions?collection=mixed&take=eu",
+        "inspectCopies": "/v1/inspect/copies?collection=mixed&key=escaped-conflict",
+    }.items():
+        yield f"{name} of escaped Redis values", may_fail(web("GET", path, also=[413]))
+
+    def settle(node: Node) -> bool:
+        """The policy has resolved the conflict, so only a request with its tag writes. A later request finds no place."""
+        status, _, body = fetch(node, "/v1/inspect/resolutions?collection=mixed&take=eu")
+        if status != 200:
+            return rejected(status, body)
+        places = [item["place"] for item in json.loads(body)["items"]]
+        return not places or web("POST", "/v1/conflicts/settle", {"collection": "mixed", "take": "eu", "places": places})(node)
+
+    yield "settleConflicts of escaped Redis values", first_few(settle, SMALL_READ)
 
 
 def in_sequence(first: Request, second: Request) -> Request:
@@ -251,6 +272,15 @@ def commands(shrink: int) -> Workloads:
     yield "inspectCollections", web("GET", "/v1/inspect/collections")
     yield "inspectKeys", web("POST", "/v1/inspect/keys", {"keys": [{"collection": "mixed", "key": "list"}] * 1000})
     yield "diffTexts", web("POST", "/v1/inspect/diff", {"before": "a b\n" * (400_000 // shrink), "after": "b c\n" * (400_000 // shrink)})
+    escaped = b"\x01" * (8 * MIB // shrink - 64)
+    entry = web("GET", "/v1/inspect/elements?collection=mixed&key=escaped-stream")
+    yield "listElements of an escaped stream entry", Prepared(iter([redis(["XADD", "escaped-stream", "*", "f", escaped])]), entry)
+    # Typed collections store JSON. A node of 512 MiB admits about 15 MiB of that for one value.
+    for name, size, final in [("an escaped value", 2_500_000 // shrink, None), ("an oversized escaped value", len(escaped), b"the request needs a node")]:
+        yield f"redis:hashes with {name} in a Map", redis(["HSET", "map:escaped", "f", escaped[:size]], final=final)
+        yield f"redis:strings with {name} in a Register", redis(["SET", "register:escaped", escaped[:size]], final=final)
+        zeros = redis(["SETRANGE", "register:zeros", size, "v"], final=final)
+        yield f"redis:strings that pads {name} in a Register", first_few(zeros, SMALL_READ)
     yield "listElements", web("GET", "/v1/inspect/elements?collection=mixed&key=list&limit=10000")
     element = {"collection": "mixed", "key": "edited", "type": "string", "tag": "0", "value": "v" * (1_000_000 // shrink)}
     yield "changeElement", web("POST", "/v1/inspect/elements", element, also=[412])
