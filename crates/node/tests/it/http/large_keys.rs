@@ -127,35 +127,27 @@ async fn a_repeated_key_is_read_once_and_counts_each_time_in_the_response() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_read_in_two_steps_reserves_the_escapes_of_names() {
     let store: Store = Store::start_limited(256, COLLECTIONS).await;
-    let document = |letter: &str| -> Value {
-        Value::Object(Map::from_iter(
-            (0..100).map(|n| (format!("{n}{}", letter.repeat(250)), json!(0))),
-        ))
-    };
+    let fields = (0..100).map(|n| (format!("{n}{}", "\u{1}".repeat(500)), json!(0)));
+    let document: Value = Value::Object(fields.collect());
     for collection in ["docs", "merged"] {
-        for (key, letter) in [("plain", "x"), ("escaped", "\u{1}")] {
-            let path: String = format!("/v1/collections/{collection}/keys/{key}");
-            store.done(Method::PUT, &path, &document(letter)).await;
-        }
+        let path: String = format!("/v1/collections/{collection}/keys/k");
+        store.done(Method::PUT, &path, &document).await;
     }
-    let paths = |key: &str| -> [String; 3] {
-        [
-            format!(
-                "/v1/collections/docs/keys?prefix={key}&filter=%7B%22a%22:%7B%22$exists%22:false%7D%7D"
-            ),
-            format!("/v1/collections/merged/keys?prefix={key}"),
-            format!("/v1/collections/merged/keys/{key}"),
-        ]
-    };
-    let held = fill(&store);
-    for (plain, escaped) in paths("plain").iter().zip(&paths("escaped")) {
-        store.json(plain).await;
-        assert_eq!(store.get(escaped).await.status(), 503, "{escaped}");
-    }
-    store.json("/v1/collections/docs/keys/escaped").await;
-    drop(held);
-    for path in paths("escaped") {
-        assert!(store.json(&path).await.to_string().len() > 150_000);
+    for (path, status) in [
+        ("docs/keys/k", 200),
+        (
+            "docs/keys?filter=%7B%22a%22:%7B%22$exists%22:false%7D%7D",
+            503,
+        ),
+        ("merged/keys?values=true", 503),
+        ("merged/keys/k", 503),
+    ] {
+        let path: String = format!("/v1/collections/{path}");
+        assert_eq!(
+            status_with_room_for_response(&store, &path).await,
+            status,
+            "{path}"
+        );
     }
     store.running.stop().await;
 }
@@ -175,19 +167,19 @@ async fn a_conflict_reserves_the_text_of_redis_values() {
             .json(&json!({"string": value}));
         assert_eq!(request.send().await.unwrap().status(), StatusCode::OK);
     }
-    let held = fill(&store);
     let list: Value = store.json("/v1/conflicts").await;
     let id: &str = list["conflicts"][0]["id"].as_str().unwrap();
     let routes: [(String, &str); 3] = [
         ("/v1/inspect/conflicts?values=true".into(), "/conflicts/0"),
         (format!("/v1/conflicts/{id}/question"), "/conflict"),
-        (format!("/v1/inspect/conflicts/{id}"), "/conflict"),
+        (format!("/v1/inspect/conflicts/{id}"), "/question/conflict"),
     ];
-    for (path, _) in &routes {
-        assert_eq!(store.get(path).await.status(), 503, "{path}");
-    }
-    drop(held);
     for (path, pointer) in &routes {
+        assert_eq!(
+            status_with_room_for_response(&store, path).await,
+            503,
+            "{path}"
+        );
         let response: Value = store.json(path).await;
         let versions: &Value = &response.pointer(pointer).unwrap()["versions"];
         assert!(versions[0]["value"] == values[0] && versions[1]["value"] == values[1]);
@@ -218,9 +210,7 @@ async fn a_small_conflict_reserves_the_text_of_the_write_that_resolved_it() {
             .done(Method::PUT, key, &json!({"string": value}))
             .await;
     }
-    let held = fill(&store);
-    assert_eq!(store.get(&path).await.status(), 503);
-    drop(held);
+    assert_eq!(status_with_room_for_response(&store, &path).await, 503);
     assert!(store.json(&path).await["resolution"]["result"]["value"] == escaped);
     store.running.stop().await;
 }
@@ -259,6 +249,22 @@ fn fill(store: &Store) -> [Reservation; 2] {
         budget.plan().request_bytes_max() / 4,
     ]
     .map(|bytes| budget.admit_now(Pool::Clients, bytes).unwrap())
+}
+
+/// Repeats a successful request while the `clients` pool has room for its response, and for nothing else.
+async fn status_with_room_for_response(store: &Store, path: &str) -> u16 {
+    const STEP_BYTES: usize = 16 << 10;
+    let bytes: usize = store.json(path).await.to_string().len();
+    let budget: &MemoryBudget = &store.running.node().host().memory;
+    until("the response is released", async || {
+        budget.reserved_bytes(Pool::Clients) == 0
+    })
+    .await;
+    let _large = fill(store);
+    let step = |_| budget.admit_now(Pool::Clients, STEP_BYTES).ok();
+    let mut small: Vec<Reservation> = (0..10_000).map_while(step).collect();
+    small.truncate(small.len() - bytes.div_ceil(STEP_BYTES));
+    store.get(path).await.status().as_u16()
 }
 
 /// Starts a small node. The key `k` has an object `o` of 1.5 MB, whose tree is estimated at over 40 MB.
