@@ -211,3 +211,28 @@ async fn a_follower_that_differs_from_its_region_is_repaired() {
         .await
         .unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_record_that_is_received_in_turns_is_compared_on_all_nodes() {
+    let collections = serde_json::json!([{"name": "pages", "type": "Register", "conflicts": {"policy": "KeepSiblings"}}]);
+    let store = Plan::new(&["eu", "us", "ap"], collections).start().await;
+    let eu = &store.clients()[0];
+    write_pages(eu).await;
+    let read = eu.get("pages", "one", &ReadOptions::default()).await;
+    let options = atoll_client::WriteOptions {
+        context: read.unwrap().context,
+        ..Default::default()
+    };
+    // Three siblings in one record.
+    for letter in ["a", "b", "c"] {
+        let value: String = letter.repeat(900_000);
+        let written = eu.put("pages", "one", "text/plain", value, &options).await;
+        written.unwrap();
+    }
+    let compared = until("three nodes respond", async || {
+        let compared = eu.compare(&Default::default()).await.ok();
+        compared.filter(|compared| compared.nodes.len() == 3 && compared.slots >= 2)
+    })
+    .await;
+    assert!(compared.differences.is_empty());
+}
