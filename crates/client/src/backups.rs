@@ -18,6 +18,8 @@ use crate::request::Request;
 
 /// The server waits for a bucket, or for other regions.
 const PATIENCE: Option<Duration> = Some(Duration::from_secs(60));
+/// The leader fetches large records from one node after another, perhaps over slow links.
+const COMPARISON_PATIENCE: Option<Duration> = Some(Duration::from_secs(600));
 
 impl Client {
     /// What the store's archive holds, or another one.
@@ -126,13 +128,13 @@ impl Client {
         )
     }
 
-    /// Compares a part of the store on all nodes.
+    /// Compares a part of the store on all nodes. Waits up to 10 minutes longer than other requests.
     ///
     /// # Errors
     /// [`ClientError`].
     pub async fn compare(&self, request: &ComparisonRequest) -> Result<Comparison, ClientError> {
-        self.order(&["v1", "admin", "comparisons"], request, PATIENCE)
-            .await
+        let path: [&str; 3] = ["v1", "admin", "comparisons"];
+        self.order(&path, request, COMPARISON_PATIENCE).await
     }
 
     async fn job(

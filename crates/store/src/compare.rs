@@ -3,6 +3,7 @@
 //! Nodes that take writes are never at one vector. So one side's copy is brought to the other's vector in memory, by entries
 //! of the log. What is compared is a function of those entries: siblings and sums, not history or marks of conflicts.
 
+mod digest;
 mod discounts;
 mod sharing;
 
@@ -12,7 +13,6 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 use prost::Message;
-use twox_hash::XxHash3_128;
 
 use std::sync::Arc;
 
@@ -29,6 +29,8 @@ use atoll_core::state::{ConflictId, LedgerRow, ReadState, SlotName, WriteState};
 use atoll_core::wire::{self, pb};
 use atoll_core::{Dot, Entry, Path, Slot, VersionVector};
 
+use self::digest::Digest;
+pub use self::digest::slot_digest;
 pub use self::sharing::SharedValues;
 use crate::engine::{Family, Read};
 use crate::error::StoreError;
@@ -130,9 +132,11 @@ impl Span {
             let chunk = Records::read(read, end, to.clone())?.decode()?;
             is_intact &= !chunk.is_damaged();
             for (key, slot) in chunk.compared() {
-                let mut bytes = canonical(slot);
-                bytes.extend_from_slice(key);
-                digest ^= XxHash3_128::oneshot(&bytes);
+                // The order is part of the protocol, and differs from that of an excerpt.
+                let mut one = Digest::new();
+                one.add_slot(slot);
+                one.add_key(key);
+                digest ^= one.finish();
             }
             end = chunk.to;
             if end == *to {
@@ -332,12 +336,12 @@ impl Excerpt {
     /// Equal where nodes with the same entries agree.
     #[must_use]
     pub fn digest(&self) -> u128 {
-        let mut bytes = Vec::new();
+        let mut digest = Digest::new();
         for (key, slot) in self.compared() {
-            bytes.extend_from_slice(key);
-            bytes.extend(canonical(slot));
+            digest.add_key(key);
+            digest.add_slot(slot);
         }
-        XxHash3_128::oneshot(&bytes)
+        digest.finish()
     }
 
     fn compared(&self) -> impl Iterator<Item = (&Bytes, &Slot)> {
@@ -376,11 +380,16 @@ fn held_bytes(key: &[u8], slot: &Slot) -> usize {
 /// The record of what is compared of a slot.
 #[must_use]
 pub fn canonical(slot: &Slot) -> Vec<u8> {
+    slot::encode_checked(&compared_part(slot))
+}
+
+/// Siblings and sums. History and conflict marks can differ between healthy nodes.
+fn compared_part(slot: &Slot) -> Slot {
     let unmarked = |version: &Version| Version {
         conflict: ConflictMark::default(),
         ..version.clone()
     };
-    slot::encode_checked(&Slot {
+    Slot {
         siblings: slot.siblings.iter().map(unmarked).collect(),
         counter: Counter {
             contributions: slot.counter.contributions.clone(),
@@ -388,7 +397,7 @@ pub fn canonical(slot: &Slot) -> Vec<u8> {
         },
         is_damaged: slot.is_damaged,
         ..Slot::default()
-    })
+    }
 }
 
 /// The smallest key above this one.

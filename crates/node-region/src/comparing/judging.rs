@@ -487,9 +487,9 @@ fn discount_sources(
     if right.counter.discounts.external.is_empty() {
         return None;
     }
-    let (record, mut sources) = (compare::canonical(&right), Vec::new());
+    let (digest, mut sources) = (compare::slot_digest(&right), Vec::new());
     for (witness, held) in witnesses.iter().zip(slots) {
-        if compare::canonical(held) == record {
+        if compare::slot_digest(held) == digest {
             sources.push((witness.node.clone(), witness.region));
         }
     }
@@ -503,11 +503,10 @@ fn weigh_slot(
     members: &[ReplicaId],
 ) -> Option<(Vec<SlotCopy>, Vec<ReplicaId>)> {
     // A copy goes by the place of the first witness that has it.
-    let mut distinct: BTreeMap<Vec<u8>, usize> = BTreeMap::new();
+    let mut distinct: BTreeMap<u128, usize> = BTreeMap::new();
     let firsts: Vec<usize> = (slots.iter().enumerate())
-        .map(|(place, slot)| *distinct.entry(compare::canonical(slot)).or_insert(place))
+        .map(|(place, slot)| *distinct.entry(compare::slot_digest(slot)).or_insert(place))
         .collect();
-    drop(distinct);
     if !slots[0].is_damaged && firsts.iter().all(|first| *first == 0) {
         return None;
     }

@@ -1,4 +1,4 @@
-//! Lets the copies from all nodes share their large values, so that a comparison holds each value once.
+//! Lets the copies that other nodes send share their large values, so that a comparison does not hold a value for each node.
 
 use bytes::Bytes;
 

@@ -51,8 +51,8 @@ pub(crate) struct Range {
 /// A message, followed by its digest.
 #[must_use]
 pub fn seal(message: &impl Message) -> Bytes {
-    let mut bytes = message.encode_to_vec();
-    bytes.reserve_exact(16);
+    let mut bytes = Vec::with_capacity(message.encoded_len() + 16);
+    message.encode_raw(&mut bytes);
     bytes.extend(XxHash3_128::oneshot(&bytes).to_be_bytes());
     bytes.into()
 }

@@ -44,6 +44,22 @@ pub fn encode_checked(slot: &Slot) -> Vec<u8> {
     out
 }
 
+/// Passes the bytes of [`encode_checked`] to `write` in parts, each with at most one sibling.
+pub(crate) fn write_checked(slot: &Slot, mut write: impl FnMut(&[u8])) {
+    let (mut part, mut sum) = (vec![CHECKED], 0_u32);
+    for version in &slot.siblings {
+        let message: VersionPb = version_to_pb(version, provenance::to_pb(&version.provenance));
+        part.reserve_exact(encoding::message::encoded_len(SIBLINGS_TAG, &message));
+        encoding::message::encode(SIBLINGS_TAG, &message, &mut part);
+        sum = crc32c::crc32c_append(sum, &part);
+        write(&part);
+        part.clear();
+    }
+    with_siblings(slot, Vec::new()).encode_raw(&mut part);
+    write(&part);
+    write(&stored_checksum(slot, crc32c::crc32c_append(sum, &part)));
+}
+
 /// Encodes many slots with one buffer. The slots of an operation share their provenance, so that is encoded only when it changes.
 #[derive(Default)]
 pub(crate) struct Encoder {
@@ -87,8 +103,11 @@ impl Encoder {
 
 fn append_checksum(slot: &Slot, record: &mut Vec<u8>) {
     let sum = crc32c::crc32c(record.as_slice());
-    let stored = if slot.is_damaged { !sum } else { sum };
-    record.extend_from_slice(&stored.to_le_bytes());
+    record.extend_from_slice(&stored_checksum(slot, sum));
+}
+
+fn stored_checksum(slot: &Slot, sum: u32) -> [u8; 4] {
+    if slot.is_damaged { !sum } else { sum }.to_le_bytes()
 }
 
 fn to_pb(slot: &Slot) -> SlotPb {

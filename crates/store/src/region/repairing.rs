@@ -70,7 +70,7 @@ impl Work<'_> {
                 // Those that the right copy may lack are staged.
                 stored.counter.discounts.clear();
             }
-            if compare::canonical(&stored) != compare::canonical(&right) {
+            if compare::slot_digest(&stored) != compare::slot_digest(&right) {
                 let mut repaired: Slot = mended(stored, right);
                 self.tx.recount_discounts(&at, &mut repaired.counter)?;
                 let watched = self.watch([(&at.collection, &at.key)].into_iter())?;
