@@ -17,7 +17,7 @@ from protocols import TIMEOUT_SECONDS, redis, web
 from run import FAILED, fetch, has, restart_and_verify, wait_for_replication, wait_until
 
 LARGE_MIB = 4096
-# The manual asks for five times the size of the record.
+# The manual asks for 128 MiB plus five times the size of the record.
 SUFFICIENT_MIB = 1024
 LAST_WRITE = "/v1/collections/probe/keys/last"
 UNSENT_WRITE = "/v1/collections/probe/keys/unsent"
@@ -48,7 +48,7 @@ def main() -> None:
         switch_links("pauseLink", nodes, nodes)
         wait_until(partial(web("PUT", UNSENT_WRITE, 1), small), nodes)
         for node in origins:
-            # JSON has six bytes for each control character, so the three siblings take 142 MiB.
+            # JSON uses six bytes for each control character, so the three siblings take 142 MiB.
             wait_until(partial(redis(["SET", "register:siblings", node.region.encode().ljust(8_300_000, b"\x01")]), node), nodes)
         switch_links("resumeLink", origins, origins)
         wait_for_replication(origins)
@@ -74,6 +74,7 @@ def catches_up(node: Node, healthy: Node) -> bool:
     while not has(node, LAST_WRITE):
         assert time.monotonic() < deadline and deaths < 10, f"no crash loop is reported after {deaths} deaths"
         if node.process.poll() is not None:
+            assert node.limit_mib < SUFFICIENT_MIB, "the node dies with the recommended limit"
             deaths += 1
             node.restart()
         elif deaths and "double the memory limit" in (report := diagnose(healthy)):

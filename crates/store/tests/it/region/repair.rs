@@ -1,6 +1,10 @@
 //! What repairs replace, and what a region keeps of those copies.
 
-use atoll_core::{Level, Policy, Slot, UpdateDelete};
+use atoll_core::provenance::Provenance;
+use atoll_core::slot::ConflictMark;
+use atoll_core::{
+    Content, Dot, Level, Policy, ReplicaId, Slot, Timestamp, UpdateDelete, Value, Version,
+};
 use atoll_store::compare::{self, Records, Repair};
 use atoll_store::engine::{Batch, Family, cached, prefix_end};
 use atoll_store::records::difference::{self, Difference, KEPT_MAX, SlotCopy};
@@ -10,6 +14,31 @@ use bytes::Bytes;
 
 use super::commands::{all_types, at, configure, intent, key, name, put};
 use super::regions::Regions;
+
+/// Nodes of different versions compare digests, so this one must never change.
+#[test]
+fn large_siblings_have_a_fixed_digest() {
+    let sibling = |n: u64| Version {
+        dot: Dot::new(ReplicaId(n), 7),
+        time: Timestamp(9),
+        content: Content::Value(Value::json(n.to_string().repeat(5000))),
+        creates: true,
+        provenance: Provenance::default(),
+        conflict: ConflictMark {
+            equal_until: n,
+            ..ConflictMark::default()
+        },
+    };
+    let slot = Slot {
+        siblings: vec![sibling(1), sibling(2)],
+        is_due: true,
+        ..Slot::default()
+    };
+    assert_eq!(
+        format!("{:032x}", compare::slot_digest(&slot)),
+        "2961dfa816c6e51524573a631102de50"
+    );
+}
 
 #[test]
 fn routine_repairs_do_not_displace_the_last_copy_of_a_value() {
