@@ -9,7 +9,6 @@ use atoll_api::http::{
 use atoll_api::manifest::ArchiveUrl;
 use http::Method;
 use serde::Serialize;
-use serde::de::DeserializeOwned;
 
 use crate::client::Client;
 use crate::data::to_json;
@@ -19,7 +18,7 @@ use crate::request::Request;
 /// The server waits for a bucket, or for other regions.
 const PATIENCE: Option<Duration> = Some(Duration::from_secs(60));
 /// The leader fetches large records from one node after another, perhaps over slow links.
-const COMPARISON_PATIENCE: Option<Duration> = Some(Duration::from_secs(600));
+const COMPARISON_PATIENCE: Duration = Duration::from_secs(240);
 
 impl Client {
     /// What the store's archive holds, or another one.
@@ -73,8 +72,9 @@ impl Client {
     /// # Errors
     /// [`ClientError`].
     pub async fn verify_backups(&self, request: &BackupRequest) -> Result<Job, ClientError> {
-        self.order(&["v1", "admin", "backups", "verify"], request, None)
-            .await
+        let address = self.address(&["v1", "admin", "backups", "verify"])?;
+        let request = Request::new(Method::POST, address).body(media_type::JSON, to_json(request));
+        self.json(&self.ask(request.safe()).await?)
     }
 
     /// Writes keys as they were at a moment.
@@ -128,13 +128,19 @@ impl Client {
         )
     }
 
-    /// Compares a part of the store on all nodes. Waits up to 10 minutes longer than other requests.
+    /// Compares a part of the store on all nodes. Waits at least 4 minutes longer than other requests, and is not retried after that timeout.
     ///
     /// # Errors
     /// [`ClientError`].
     pub async fn compare(&self, request: &ComparisonRequest) -> Result<Comparison, ClientError> {
-        let path: [&str; 3] = ["v1", "admin", "comparisons"];
-        self.order(&path, request, COMPARISON_PATIENCE).await
+        let waiting: Duration = self
+            .waiting
+            .as_ref()
+            .map_or(Duration::ZERO, |waiting| waiting.timeout);
+        let request = Request::new(Method::POST, self.address(&["v1", "admin", "comparisons"])?)
+            .body(media_type::JSON, to_json(request))
+            .patience(Some(COMPARISON_PATIENCE.max(waiting)));
+        self.json(&self.ask(request.safe().ending_at_timeout()).await?)
     }
 
     async fn job(
@@ -149,17 +155,5 @@ impl Client {
             .query("once", options.once.as_deref())
             .body(media_type::JSON, to_json(body));
         self.json(&self.ask(request.safe()).await?)
-    }
-
-    /// All of these may be sent twice.
-    async fn order<T: DeserializeOwned>(
-        &self,
-        path: &[&str],
-        body: &impl Serialize,
-        patience: Option<Duration>,
-    ) -> Result<T, ClientError> {
-        let request =
-            Request::new(Method::POST, self.address(path)?).body(media_type::JSON, to_json(body));
-        self.json(&self.ask(request.safe().patience(patience)).await?)
     }
 }

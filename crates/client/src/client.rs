@@ -344,6 +344,10 @@ impl Client {
         failed: Failed,
     ) -> Result<(), ClientError> {
         let Failed { error, told } = failed;
+        if trial.ends_at_timeout && matches!(error, ClientError::Timeout { .. }) {
+            self.servers.leave(place);
+            return Err(error);
+        }
         let attempts = Attempts {
             rounds: self.settings.attempts,
             lasting: self.settings.retry_for,
@@ -562,6 +566,7 @@ struct Trial {
     made: u32,
     /// Whether it may be sent again although it may stand.
     is_repeatable: bool,
+    ends_at_timeout: bool,
     /// The first error after which it may stand.
     open: Option<ClientError>,
 }
@@ -573,6 +578,7 @@ impl Trial {
             timeout: timeout + request.patience,
             made: 0,
             is_repeatable: request.is_safe || request.headers.contains_key(header::IDEMPOTENCY_KEY),
+            ends_at_timeout: request.ends_at_timeout,
             open: None,
         }
     }

@@ -17,6 +17,8 @@ pub(crate) struct Request {
     pub(crate) patience: Duration,
     pub(crate) is_safe: bool,
     pub(crate) takes_absence: bool,
+    /// Set where each attempt may take minutes.
+    pub(crate) ends_at_timeout: bool,
 }
 
 impl Request {
@@ -29,6 +31,7 @@ impl Request {
             body: None,
             patience: Duration::ZERO,
             takes_absence: false,
+            ends_at_timeout: false,
         }
     }
 
@@ -50,6 +53,12 @@ impl Request {
     /// A request that changes nothing, whatever its method.
     pub(crate) fn safe(mut self) -> Self {
         self.is_safe = true;
+        self
+    }
+
+    /// A request that is not retried after a timeout.
+    pub(crate) fn ending_at_timeout(mut self) -> Self {
+        self.ends_at_timeout = true;
         self
     }
 

@@ -17,7 +17,7 @@ const PAUSE: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
 pub(crate) struct Waiting {
-    timeout: Duration,
+    pub(crate) timeout: Duration,
     on_wait: fn(&ClientError, Duration),
     has_responded: AtomicBool,
 }

@@ -12,7 +12,9 @@ use bytes::Bytes;
 
 use atoll_core::{DataType, VersionVector};
 use atoll_node_host::memory::{MemoryError, Plan, Pool, ReadTurn, Reservation};
-use atoll_store::engine::{Direction, EngineError, Family, Read, Visit};
+use atoll_store::engine::{
+    Bounds, Direction, EngineError, Family, HugeRecord, Read, Visit, scan_in_steps,
+};
 use atoll_store::query::{self, Slots};
 use atoll_store::records::deferred;
 use atoll_store::{StoreError, footprint};
@@ -341,6 +343,20 @@ impl Meter {
         }
     }
 
+    /// Reserves for a huge record before its load. `false` if the read only counts, and has no memory to load the record.
+    fn may_load(&self, record: &HugeRecord) -> Result<bool, EngineError> {
+        let (mut usage, cost) = (self.usage(), record_cost(&record.key, record.bytes));
+        let held: usize = usage.kept_bytes + usage.retains.bytes(0, usage.total_bytes);
+        let loaded: usize = usage.retains.bytes(cost, usage.total_bytes + cost);
+        usage.grow_to(loaded.max(held + record.load_bytes()))?;
+        if !usage.is_counting {
+            return Ok(true);
+        }
+        // While counting, `grow_to` reserves nothing.
+        let bytes: usize = record.load_bytes().max(usage.reservation.bytes());
+        Ok(usage.reservation.resize_within_limit(bytes, false).is_ok())
+    }
+
     fn load_value(
         &self,
         family: Family,
@@ -379,7 +395,11 @@ impl Meter {
 }
 
 fn cost(key: &[u8], value: &[u8]) -> usize {
-    match value.len() {
+    record_cost(key, value.len())
+}
+
+fn record_cost(key: &[u8], value_bytes: usize) -> usize {
+    match value_bytes {
         0 => ROW_BYTES,
         // The slots of a key share most of a long name.
         bytes => RECORD_BYTES + key.len().min(RECORD_BYTES) + VALUE_COPIES * bytes,
@@ -388,12 +408,23 @@ fn cost(key: &[u8], value: &[u8]) -> usize {
 
 pub(crate) struct Metered<'a>(pub(crate) &'a dyn Read, pub(crate) &'a Meter);
 
+impl Metered<'_> {
+    fn reserve_if_huge(&self, family: Family, key: &[u8]) -> Result<(), EngineError> {
+        match HugeRecord::at(self.0, family, key) {
+            Some(record) if !self.1.may_load(&record)? => Err(EngineError::OverBudget),
+            _ => Ok(()),
+        }
+    }
+}
+
 impl Read for Metered<'_> {
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
+        self.reserve_if_huge(family, key)?;
         self.1.load_value(family, || self.0.get(family, key))
     }
 
     fn get_uncached(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
+        self.reserve_if_huge(family, key)?;
         self.1
             .load_value(family, || self.0.get_uncached(family, key))
     }
@@ -456,7 +487,19 @@ impl Read for Metered<'_> {
             current_bytes += bytes;
             self.1.charge(bytes, current_bytes)
         };
-        let scan = |each: &mut Visit<'_>| self.0.scan(family, from, to, direction, each);
+        let step = |(from, to): Bounds<'_>, each: &mut Visit<'_>| {
+            self.0.scan(family, from, to, direction, each)
+        };
+        let scan = |each: &mut Visit<'_>| {
+            let may_load = |record: &HugeRecord| self.1.may_load(record);
+            scan_in_steps(
+                self.0,
+                (family, (from, to), direction),
+                step,
+                may_load,
+                each,
+            )
+        };
         self.1.load_each(family, scan, charge, visit)
     }
 
@@ -469,13 +512,28 @@ impl Read for Metered<'_> {
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
         let charge = |key: &[u8], value: &[u8]| self.1.charge(0, cost(key, value));
-        let scan = |each: &mut Visit<'_>| self.0.scan_uncached(family, from, to, each);
+        let step = |(from, to): Bounds<'_>, each: &mut Visit<'_>| {
+            self.0.scan_uncached(family, from, to, each)
+        };
+        let scan = |each: &mut Visit<'_>| {
+            let may_load = |record: &HugeRecord| self.1.may_load(record);
+            scan_in_steps(
+                self.0,
+                (family, (from, to), Direction::Forward),
+                step,
+                may_load,
+                each,
+            )
+        };
         self.1.load_each(family, scan, charge, visit)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::ops::RangeBounds;
+    use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
     use atoll_core::{CollectionName, Key};
     use atoll_node_host::memory::MemoryBudget;
     use atoll_store::engine::{Batch, Engine as _, MemoryEngine};
@@ -521,6 +579,78 @@ mod tests {
         };
         let scanned = meter.load_each(Family::State, scan, |_, _| Ok(()), &mut visit);
         assert!(scanned.is_ok() && !is_loading());
+    }
+
+    /// Has one record of this size, and counts its loads.
+    struct Huge(usize, AtomicUsize);
+
+    impl Read for Huge {
+        fn first_huge(&self, _: Family, bounds: Bounds<'_>, _: Direction) -> Option<HugeRecord> {
+            let (key, bytes) = (Bytes::from_static(b"huge"), self.0);
+            RangeBounds::<[u8]>::contains(&bounds, &key[..]).then_some(HugeRecord { key, bytes })
+        }
+
+        fn get(&self, _: Family, _: &[u8]) -> Result<Option<Bytes>, EngineError> {
+            self.1.fetch_add(1, Relaxed);
+            Ok(None)
+        }
+
+        fn scan(
+            &self,
+            family: Family,
+            from: Bound<&[u8]>,
+            to: Bound<&[u8]>,
+            direction: Direction,
+            _: &mut Visit<'_>,
+        ) -> Result<(), EngineError> {
+            if self.first_huge(family, (from, to), direction).is_some() {
+                self.1.fetch_add(1, Relaxed);
+            }
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn a_huge_record_is_loaded_only_with_a_reservation() {
+        let reads: [fn(&dyn Read) -> bool; 4] = [
+            |read| read.get(Family::State, b"huge").is_ok(),
+            |read| read.get_uncached(Family::State, b"huge").is_ok(),
+            |read| {
+                read.scan_prefix(Family::State, b"h", Direction::Backward, &mut |_, _| {
+                    ControlFlow::Continue(())
+                })
+                .is_ok()
+            },
+            |read| {
+                read.scan_uncached(
+                    Family::State,
+                    Bound::Unbounded,
+                    Bound::Unbounded,
+                    &mut |_, _| ControlFlow::Continue(()),
+                )
+                .is_ok()
+            },
+        ];
+        // The record's size, whether a read fits, and how often the read and its count load the record.
+        for (record_mib, retains, fits, loads) in [
+            (20, Retains::Response, true, 1),
+            (100, Retains::PAGE, true, 1),
+            (100, Retains::Response, false, 1),
+            (200, Retains::Response, false, 0),
+            (200, Retains::PAGE, false, 0),
+        ] {
+            for read in reads {
+                let (budget, huge) = (limited(512), Huge(record_mib * MIB, AtomicUsize::new(0)));
+                let meter = meter_of(&budget, retains, false);
+                let metered = Metered(&huge, &meter);
+                assert_eq!(read(&metered), fits);
+                assert_eq!(huge.1.load(Relaxed), usize::from(fits));
+                metered.count_rejected(&mut |counting| _ = read(counting));
+                assert_eq!(huge.1.load(Relaxed), loads);
+                let is_reserved = budget.reserved_bytes(Pool::Reads) >= 2 * huge.0;
+                assert_eq!(is_reserved, loads > 0);
+            }
+        }
     }
 
     #[test]

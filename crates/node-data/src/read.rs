@@ -153,6 +153,9 @@ impl Data {
         };
         let (slots, vector) = self
             .short_read(|read| {
+                if crate::record_loads::has_huge_slot(read, &lens.spec.name, key) {
+                    return Ok(None);
+                }
                 kinds::of(lens.spec.data_type).slots(read, lens, key, READ_AT_ONCE_BYTES)
             })
             .inspect_err(|error| self.suspect(error, &lens.spec.name, key))?;

@@ -11,7 +11,8 @@ use bytes::Bytes;
 
 use atoll_core::Level;
 use atoll_store::engine::{
-    Batch, Direction, Disk, Engine, EngineError, Family, Figures, OpenError, Read, Stage, Visit,
+    Batch, Bounds, Direction, Disk, Engine, EngineError, Family, Figures, HugeRecord, OpenError,
+    Read, Stage, Visit,
 };
 
 use crate::disk_health::DiskHealth;
@@ -47,6 +48,15 @@ impl<E> Guarded<E> {
 }
 
 impl<E: Deref<Target: Read> + Send + Sync> Read for Guarded<E> {
+    fn first_huge(
+        &self,
+        family: Family,
+        bounds: Bounds<'_>,
+        direction: Direction,
+    ) -> Option<HugeRecord> {
+        self.engine.first_huge(family, bounds, direction)
+    }
+
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         self.health.call(|| self.engine.get(family, key))
     }

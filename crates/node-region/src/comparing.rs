@@ -2,6 +2,7 @@
 //! What differs goes to the leader, which [judges](judging) it. See docs/develop/comparing.md.
 
 mod discounts;
+mod huge_slots;
 pub(crate) mod judging;
 
 use std::collections::BTreeMap;
@@ -23,6 +24,7 @@ use atoll_store::engine::Read;
 use atoll_store::records::difference::{self, Difference};
 use atoll_store::{Catalog, StoreError};
 
+use self::huge_slots::Step;
 use crate::member_view::MemberView;
 use crate::peers::board::LinkBoard;
 use crate::raft_node::RaftNode;
@@ -282,13 +284,17 @@ impl Comparing {
             other => return Box::pin(self.compare_chunk(from, other)).await,
         };
         let pause_min = comparing::wide_area_pause(with_data(&self.raft.catalog()).len());
-        if !stride.is_span() {
+        let step: Step = self.first_step(Range {
+            from: from.clone(),
+            to: compare::END,
+        });
+        if !stride.is_span() || step.is_huge() {
             let (to, pause) = Box::pin(self.compare_chunk(from, Some(peer))).await?;
             stride.on_chunk();
             let is_last = to == compare::END;
             return Ok((to, if is_last { pause.max(pause_min) } else { pause }));
         }
-        match Box::pin(self.compare_span(from.clone(), peer)).await? {
+        match Box::pin(self.compare_span(step.range, peer)).await? {
             (Some(to), pause) => Ok((to, pause.max(pause_min))),
             (None, pause) => {
                 stride.on_mismatch();
@@ -300,12 +306,12 @@ impl Comparing {
     /// Returns the span's end if both copies are intact and equal, and how long to rest.
     async fn compare_span(
         &self,
-        from: Bytes,
+        range: Range,
         peer: &mut Peer,
     ) -> Result<(Option<Bytes>, Duration), String> {
-        let (start, end) = (from.clone(), compare::END);
+        let from: Bytes = range.from.clone();
         let (Span { bounds, digest }, work) = self
-            .timed(move |read| Span::read(read, &start, &end, SPAN_CHUNKS))
+            .timed(move |read| Span::read(read, &range.from, &range.to, SPAN_CHUNKS))
             .await?;
         let to = bounds.to;
         let question = Question {
@@ -336,9 +342,22 @@ impl Comparing {
         from: Bytes,
         peer: Option<&mut Peer>,
     ) -> Result<(Bytes, Duration), String> {
-        let start = from.clone();
+        let step: Step = self.first_step(Range {
+            from: from.clone(),
+            to: compare::END,
+        });
+        if let Err(why) = self.check_memory(&step) {
+            // The round continues, but is not confirmed.
+            chores::failed(why);
+            self.mismatches.add(step.range.clone());
+            return Ok((step.range.to, Duration::ZERO));
+        }
+        let turn = self.turn_for(&step).await;
         let (mut mine, read) = self
-            .timed(move |read| Records::read(read, start, compare::END)?.decode())
+            .timed(move |read| {
+                let _turn = turn;
+                Records::read(read, step.range.from, step.range.to)?.decode()
+            })
             .await?;
         let range = |mine: &Excerpt| Range {
             from: from.clone(),
@@ -412,7 +431,15 @@ impl Comparing {
                 "a region has accepted writes on a stale data directory",
             ));
         }
+        let (range, turn) = if discounts_of.is_empty() {
+            let step: Step = self.first_step(range);
+            self.check_memory(&step).map_err(NotGiven::Storage)?;
+            (step.range.clone(), self.turn_for(&step).await)
+        } else {
+            (range, None)
+        };
         let read = self.timed(move |read| {
+            let _turn = turn;
             if !discounts_of.is_empty() {
                 let page: Records = Records::read_discounts(read, &discounts_of, range.from)?;
                 return Ok((page, Bytes::new()));

@@ -1,6 +1,7 @@
 //! The shared dependencies of components, for unit tests: a single-voter Raft group in memory, without sockets or chores.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::Poll;
@@ -20,7 +21,7 @@ use atoll_node_raft::member::RegionNode;
 use atoll_node_raft::network::Network;
 use atoll_node_raft::published::Published;
 use atoll_node_raft::{Group, Proposal};
-use atoll_store::engine::{Engine, MemoryEngine};
+use atoll_store::engine::{Engine, MemoryEngine, RocksEngine, Settings};
 use atoll_store::{Command, Identity, Region};
 
 use crate::admission::Admission;
@@ -78,7 +79,17 @@ impl Fixture {
     }
 
     async fn create(memory: MemoryBudget, work: Work) -> Fixture {
-        let engine: Arc<dyn Engine> = Arc::new(MemoryEngine::new());
+        Fixture::form(Arc::new(MemoryEngine::new()), memory, work).await
+    }
+
+    /// With an engine that knows the sizes of huge records.
+    pub(crate) async fn on_disk(directory: &Path, limit_bytes: usize) -> Fixture {
+        let engine = RocksEngine::open(directory, &Settings::default()).unwrap();
+        let memory = MemoryBudget::new(Plan::new(None, Some(limit_bytes)));
+        Fixture::form(Arc::new(engine), memory, IN_LINE).await
+    }
+
+    async fn form(engine: Arc<dyn Engine>, memory: MemoryBudget, work: Work) -> Fixture {
         Region::form(&*engine, &identity()).unwrap();
         let fixture = Fixture::open(engine, memory, work).await;
         let (now, level) = (fixture.host.clock.timestamp(), Level::NEWEST);

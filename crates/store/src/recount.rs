@@ -9,7 +9,7 @@ use bytes::Bytes;
 use atoll_core::view::Lens;
 use atoll_core::{CollectionName, DataType, Key, Slot};
 
-use crate::engine::{Direction, Family, Read, flow};
+use crate::engine::{Direction, Family, HugeRecord, Read, flow};
 use crate::footprint::{Footprint, PAGE_BYTES_MAX};
 use crate::query::PageBounds;
 use crate::records::{slot, slot_key};
@@ -40,6 +40,10 @@ pub(crate) fn reject_if_oversized(
     earlier: &Footprint,
 ) {
     read.reject_if_oversized(&|unmetered: &dyn Read, bytes_max: usize| {
+        if HugeRecord::below(unmetered, prefix).is_some() {
+            // Loading that slot needs a reservation.
+            return 0;
+        }
         let mut memory: Footprint = earlier.for_next_key();
         add_key(
             unmetered,

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use atoll_api::http::{Problem, RawJson, Reason};
+use atoll_api::http::{ComparisonRequest, Problem, RawJson, Reason};
 use atoll_client::{Client, ClientError, ReadOptions, Settings, WriteOptions};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -321,5 +321,30 @@ async fn a_region_has_at_least_one_server() {
             matches!(error, ClientError::InvalidServer { .. }),
             "{error}"
         );
+    }
+}
+
+#[tokio::test]
+async fn a_comparison_is_retried_after_a_lost_connection_but_not_after_a_timeout() {
+    for (waiting_seconds, timeout_seconds) in [(30, 270), (1200, 1230)] {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let client = Client::new(&format!("http://{}", listener.local_addr().unwrap())).unwrap();
+        let client = client.waiting(Duration::from_secs(waiting_seconds), |_, _| ());
+        let comparing =
+            tokio::spawn(async move { client.compare(&ComparisonRequest::default()).await });
+        let (mut lost, _) = listener.accept().await.unwrap();
+        read_request(&mut lost).await.unwrap();
+        drop(lost);
+        let (mut hung, _) = listener.accept().await.unwrap();
+        read_request(&mut hung).await.unwrap();
+        tokio::time::pause();
+        let began = tokio::time::Instant::now();
+        let error = comparing.await.unwrap().unwrap_err();
+        assert!(
+            matches!(error, ClientError::Timeout { timeout, .. } if timeout.as_secs() == timeout_seconds),
+            "{error}"
+        );
+        assert!(began.elapsed().as_secs() <= timeout_seconds);
+        tokio::time::resume();
     }
 }

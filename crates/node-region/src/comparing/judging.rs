@@ -20,7 +20,7 @@ use atoll_store::records::difference::{Difference, KEPT_MAX, SlotCopy};
 use atoll_store::records::{pending_repair, slot, slot_key};
 use atoll_store::{StoreError, Upkeep, query};
 
-use super::Comparing;
+use super::{Comparing, Step};
 use crate::state_rpc::comparing::{Answer, Question, Range};
 use crate::state_rpc::{Peer, Wants};
 use atoll_node_host::chores;
@@ -163,6 +163,9 @@ impl Comparing {
         if !self.raft.group.leads() || !self.can_compare() || !self.rollback.is_sure_of_its_past() {
             return Err("cannot compare data: this region's data may be incomplete".into());
         }
+        let step: Step = self.first_step(range);
+        self.check_memory(&step)?;
+        let range: Range = step.range.clone();
         let (catalog, me) = (self.raft.catalog(), self.raft.replica());
         let members = super::with_data(&catalog);
         // Every node applies at least these entries before it responds.
@@ -177,7 +180,11 @@ impl Comparing {
             range.clone(),
             self.host.clock.wall_ms(),
         );
-        let turn = self.raft.reading_turn(0).await;
+        let turn = if step.is_huge() {
+            self.turn_for(&step).await
+        } else {
+            self.raft.reading_turn(0).await
+        };
         let ((mut judged, vector), _) = self
             .timed(move |read| {
                 let _turn = turn;

@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use bytes::Bytes;
 
-use super::{Decode, Decoded, Direction, EngineError, Family, Read, Visit};
+use super::{Bounds, Decode, Decoded, Direction, EngineError, Family, HugeRecord, Read, Visit};
 
 // Costs are in bytes read. A record, a lookup and a seek count as the bytes that take about as long.
 const RECORD: usize = 256;
@@ -27,7 +27,7 @@ pub struct Budgeted<'a> {
 
 impl<'a> Budgeted<'a> {
     /// What `work` makes of `read`; `None` if it would have read too much, or beyond `deadline`, as on a slow disk.
-    /// Also `None` if it needs a log entry, whose size is unknown until it is loaded.
+    /// Also `None` if it needs a log entry, whose size is unknown until it is loaded, or could reach a huge record.
     pub fn attempt<T>(
         read: &'a dyn Read,
         deadline: Option<Instant>,
@@ -62,8 +62,10 @@ impl<'a> Budgeted<'a> {
         (budgeted.spent.into_inner() <= BUDGET).then_some(made)
     }
 
-    fn check_family(&self, family: Family) -> Result<(), EngineError> {
-        if family == Family::Arrival && !self.may_load_entries {
+    fn check(&self, family: Family, bounds: Bounds<'_>) -> Result<(), EngineError> {
+        if (family == Family::Arrival && !self.may_load_entries)
+            || (self.read.first_huge(family, bounds, Direction::Forward)).is_some()
+        {
             return self.give_up();
         }
         Ok(())
@@ -92,12 +94,12 @@ impl<'a> Budgeted<'a> {
 
 impl Read for Budgeted<'_> {
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
-        self.check_family(family)?;
+        self.check(family, (Bound::Included(key), Bound::Included(key)))?;
         self.pay_for(self.read.get(family, key)?)
     }
 
     fn get_uncached(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
-        self.check_family(family)?;
+        self.check(family, (Bound::Included(key), Bound::Included(key)))?;
         self.pay_for(self.read.get_uncached(family, key)?)
     }
 
@@ -113,7 +115,7 @@ impl Read for Budgeted<'_> {
         direction: Direction,
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
-        self.check_family(family)?;
+        self.check(family, (from, to))?;
         let mut paying =
             |key: &[u8], value: &[u8]| match self.spend(RECORD + key.len() + value.len()) {
                 Ok(()) => visit(key, value),
@@ -129,6 +131,9 @@ impl Read for Budgeted<'_> {
     }
 
     fn decoded(&self, prefix: &[u8], decode: &Decode<'_>) -> Result<Option<Decoded>, EngineError> {
+        if HugeRecord::below(self.read, prefix).is_some() {
+            self.give_up()?;
+        }
         let decoded = self.read.decoded(prefix, decode)?;
         if let Some(found) = &decoded {
             self.spend(2 * GET + found.value.len())?;
@@ -139,7 +144,7 @@ impl Read for Budgeted<'_> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{Batch, Engine as _, RocksEngine, Settings};
+    use super::super::{Batch, Engine as _, HUGE_VALUE_BYTES, RocksEngine, Settings, cached};
     use super::*;
 
     #[test]
@@ -164,6 +169,30 @@ mod tests {
         assert_eq!(scan(b"many", None), None);
         assert_eq!(scan(b"deleted", None), None);
         assert_eq!(scan(b"one", Some(Instant::now())), None);
+    }
+
+    #[test]
+    fn an_attempt_ends_before_it_loads_a_huge_record() {
+        let directory = tempfile::tempdir().unwrap();
+        let engine = RocksEngine::open(directory.path(), &Settings::default()).unwrap();
+        let mut batch = Batch::new();
+        batch.put(Family::State, b"a", b"small");
+        batch.put(Family::State, b"ab", &vec![0; HUGE_VALUE_BYTES + 1]);
+        engine.commit(&batch).unwrap();
+        let engine = cached(std::sync::Arc::new(engine), 1 << 20);
+        let attempt = |work: &dyn Fn(&dyn Read) -> bool| Budgeted::attempt(&*engine, None, work);
+        assert_eq!(
+            attempt(&|read| read.get(Family::State, b"a").is_ok()),
+            Some(true)
+        );
+        let scan = |read: &dyn Read| {
+            let visit: &mut Visit<'_> = &mut |_, _| panic!("the scan has begun");
+            read.scan_prefix(Family::State, b"a", Direction::Forward, visit)
+                .is_ok()
+        };
+        assert_eq!(attempt(&scan), None);
+        let decode = |read: &dyn Read| read.decoded(b"a", &|_| panic!("the key is read")).is_ok();
+        assert_eq!(attempt(&decode), None);
     }
 
     #[test]

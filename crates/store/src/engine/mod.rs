@@ -16,6 +16,7 @@ mod budget;
 mod cache;
 #[cfg(test)]
 mod conformance;
+mod huge;
 mod memory;
 mod rocks;
 mod runs;
@@ -34,6 +35,7 @@ pub use self::{
     batch::{Batch, Change},
     budget::Budgeted,
     cache::cached,
+    huge::{Bounds, HugeRecord, scan_in_steps},
     memory::MemoryEngine,
     rocks::{Memory, RocksEngine, Settings},
     stage::Stage,
@@ -58,6 +60,18 @@ pub trait Read: Send + Sync {
     /// As [`Read::get`].
     fn get_uncached(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         self.get(family, key)
+    }
+
+    /// The first huge record that a scan would reach, without loading it. Also in a snapshot, the result is that of the latest state.
+    ///
+    /// The two logs are excluded, and so are records that were written before the last start, unless the data had level 10 at that start.
+    fn first_huge(
+        &self,
+        _family: Family,
+        _bounds: Bounds<'_>,
+        _direction: Direction,
+    ) -> Option<HugeRecord> {
+        None
     }
 
     /// Announces that the caller will hold this much memory in total, because it expands what it has read.

@@ -18,8 +18,8 @@ use bytes::Bytes;
 use self::group::Group;
 use self::table::{Table, Version};
 use super::{
-    Batch, Decode, Decoded, Direction, Disk, Engine, EngineError, Family, Figures, OpenError, Read,
-    Stage, Visit,
+    Batch, Bounds, Decode, Decoded, Direction, Disk, Engine, EngineError, Family, Figures,
+    HugeRecord, OpenError, Read, Stage, Visit,
 };
 
 /// The size of the largest record or group that is cached, including keys.
@@ -53,6 +53,15 @@ impl Cached {
 }
 
 impl Read for Cached {
+    fn first_huge(
+        &self,
+        family: Family,
+        bounds: Bounds<'_>,
+        direction: Direction,
+    ) -> Option<HugeRecord> {
+        self.engine.first_huge(family, bounds, direction)
+    }
+
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         self.current().get(family, key)
     }
@@ -235,6 +244,15 @@ impl View<'_> {
 }
 
 impl Read for View<'_> {
+    fn first_huge(
+        &self,
+        family: Family,
+        bounds: Bounds<'_>,
+        direction: Direction,
+    ) -> Option<HugeRecord> {
+        self.stored.first_huge(family, bounds, direction)
+    }
+
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         if !table::holds(family) {
             return self.stored.get(family, key);

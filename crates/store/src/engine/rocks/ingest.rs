@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use rocksdb::{IngestExternalFileOptions, Options, SstFileWriter};
 
 use super::{RocksEngine, options};
-use crate::engine::{Batch, Change, EngineError, Family};
+use crate::engine::{Batch, Change, EngineError, Family, HugeRecord};
 
 /// Most of a large entry's records are in this family. It has no [gaps](super::gaps), which only commits update.
 const FAMILY: Family = Family::State;
@@ -42,6 +42,7 @@ impl<'a> Tables<'a> {
 
     /// Writes the slots of `part`, whose keys must ascend across all calls, and returns its other changes.
     /// Those include deletes and very long values, because only a flush marks a file with many deletes for compaction, and writes blob files.
+    /// They also include the replacements of huge records, because only a commit updates their [sizes](super::sizes).
     pub(super) fn take_slots(&mut self, part: &Batch) -> Result<Batch, EngineError> {
         let mut rest = Batch::new();
         for change in part.changes() {
@@ -51,6 +52,7 @@ impl<'a> Tables<'a> {
                 value,
             } = change
                 && (value.len() as u64) < options::OWN_FILE_BYTES
+                && HugeRecord::at(self.engine, FAMILY, key).is_none()
             {
                 self.put(key, value)
                     .map_err(|error| self.engine.error("write to", error))?;

@@ -11,6 +11,7 @@ mod gate;
 mod ingest;
 mod open;
 mod options;
+mod sizes;
 mod stage;
 mod tail;
 #[cfg(test)]
@@ -39,8 +40,8 @@ use rocksdb::{
 pub use self::options::{Memory, Settings};
 pub(super) use self::stage::DiskRecords;
 use super::{
-    Batch, Change, Direction, Disk, Engine, EngineError, Family, Figures, OpenError, Read, Stage,
-    Visit, is_empty_range,
+    Batch, Bounds, Change, Direction, Disk, Engine, EngineError, Family, Figures, HugeRecord,
+    OpenError, Read, Stage, Visit, is_empty_range,
 };
 use crate::{damage, format};
 
@@ -69,6 +70,7 @@ pub struct RocksEngine {
     checkpointing: Mutex<()>,
     gaps: gaps::Gaps,
     gate: gate::Gate,
+    sizes: sizes::Sizes,
     wal_truncations: u64,
     _lock: File,
 }
@@ -190,11 +192,18 @@ impl RocksEngine {
                 }
             }
         }
+        let updates: Option<sizes::Updates> = self.sizes.updates_of(batch);
         drop(given);
+        if let Some(updates) = &updates {
+            updates.add_to(&mut write);
+        }
         let bytes = write.size_in_bytes();
         self.database
             .write_opt(write, options)
             .map_err(|error| self.error("write to", error))?;
+        if let Some(updates) = updates {
+            self.sizes.apply(updates);
+        }
         Ok(bytes)
     }
 
@@ -211,6 +220,15 @@ impl Drop for RocksEngine {
 }
 
 impl Read for RocksEngine {
+    fn first_huge(
+        &self,
+        family: Family,
+        bounds: Bounds<'_>,
+        direction: Direction,
+    ) -> Option<HugeRecord> {
+        self.sizes.first(family, bounds, direction)
+    }
+
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         self.get_committed(family, key, &self.default_read)
     }
@@ -322,7 +340,7 @@ impl Engine for RocksEngine {
 
     /// RocksDB 11 may be back from a flush of several families before it is over: `AtomicFlushMemTables` waits for one
     /// family's tables by another one's numbers. It does wait for a family that is flushed alone. So each flush takes a mark
-    /// along, in a family that holds nothing else; both are on the disk at one instant, and the mark is waited for.
+    /// along, in a family that holds no data; both are on the disk at one instant, and the mark is waited for.
     fn flush(&self) -> Result<(), EngineError> {
         let _one = self.flushing.lock().unwrap_or_else(PoisonError::into_inner);
         let marks = self.database.cf_handle(DEFAULT_COLUMN_FAMILY_NAME);
@@ -472,6 +490,15 @@ struct View<'a> {
 }
 
 impl Read for View<'_> {
+    fn first_huge(
+        &self,
+        family: Family,
+        bounds: Bounds<'_>,
+        direction: Direction,
+    ) -> Option<HugeRecord> {
+        self.snapshot.engine.sizes.first(family, bounds, direction)
+    }
+
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         let _gate = self.snapshot.engine.gate.enter_read(family);
         get(&self.snapshot.engine.database, family, key, &self.options)

@@ -44,6 +44,7 @@ pub(super) fn open(directory: &Path, settings: &Settings) -> Result<RocksEngine,
         database,
         gaps: super::gaps::Gaps::default(),
         gate: super::gate::Gate::default(),
+        sizes: super::sizes::Sizes::default(),
         directory: directory.into(),
         settings: settings.clone(),
         default_read: ReadOptions::default(),
@@ -57,6 +58,7 @@ pub(super) fn open(directory: &Path, settings: &Settings) -> Result<RocksEngine,
         wal_truncations,
         _lock: lock,
     };
+    super::sizes::load(&engine, found)?;
     stage::recover(&engine)?;
     checkpoint::remove_all(directory)?;
     Ok(engine)

@@ -137,7 +137,7 @@ fn limit_open_files(options: &mut Options, files: u16) {
     }
 }
 
-/// The families as RocksDB is to open them; its own is for the marks of flushes, a few bytes.
+/// The families as RocksDB is to open them; its own is for the marks of flushes and the [sizes](super::sizes) of huge records.
 pub(super) fn families(settings: &Settings) -> Vec<ColumnFamilyDescriptor> {
     let mut marks = Options::default();
     marks.set_arena_block_size(4 << 10);

@@ -19,7 +19,8 @@ use super::ingest::Tables;
 use super::{Memory, RocksEngine, Settings, checkpoint, options, room, used};
 use crate::engine::stage::Records;
 use crate::engine::{
-    Batch, Direction, Engine, EngineError, Family, KeyRange, OpenError, Read, Stage, Visit,
+    Batch, Bounds, Direction, Engine, EngineError, Family, HugeRecord, KeyRange, OpenError, Read,
+    Stage, Visit,
 };
 use crate::format;
 
@@ -285,6 +286,16 @@ impl PreviousView<'_> {
 }
 
 impl Read for PreviousView<'_> {
+    fn first_huge(
+        &self,
+        family: Family,
+        bounds: Bounds<'_>,
+        direction: Direction,
+    ) -> Option<HugeRecord> {
+        // A checkpoint keeps no sizes.
+        self.raft.first_huge(family, bounds, direction)
+    }
+
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         self.of(family).get(family, key)
     }
