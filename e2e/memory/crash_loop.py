@@ -1,13 +1,16 @@
 #!/usr/bin/env python3
-"""Three large regions write a record that a small region cannot apply. Fails unless the remedy of `atoll doctor` recovers every write."""
+"""Three large regions write a record that a small region cannot apply. Fails unless the remedy of `atoll doctor` recovers every write.
+
+Afterwards, the small region must survive reads and comparisons of that record, even with too little memory for them.
+"""
 
 import argparse
 import contextlib
 import itertools
 import subprocess
-import sys
 import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 
@@ -19,6 +22,8 @@ from run import FAILED, fetch, has, restart_and_verify, wait_for_replication, wa
 LARGE_MIB = 4096
 # The manual asks for 128 MiB plus five times the size of the record.
 SUFFICIENT_MIB = 1024
+INSUFFICIENT_MIB = 512
+CLIENTS = 50
 LAST_WRITE = "/v1/collections/probe/keys/last"
 UNSENT_WRITE = "/v1/collections/probe/keys/unsent"
 
@@ -65,7 +70,28 @@ def main() -> None:
         wait_until(partial(has, origins[0], UNSENT_WRITE), nodes)
         result = restart_and_verify(options.program, nodes)
         print(result)
-    sys.exit(FAILED in result)
+        assert FAILED not in result
+        read_concurrently(small)
+
+        small.limit_mib = INSUFFICIENT_MIB
+        small.restart()
+        wait_for_replication(nodes)
+        read_concurrently(small)
+        assert "Stored records not compared: small" in run_command(origins[0], "verify", "--timeout", "5s")
+        assert "raise its memory limit" in run_command(small, "verify", "--timeout", "5s")
+        print(f"{small.limit_mib} MiB: the comparison is rejected, with a peak of {small.take_peak_mib()} MiB")
+        assert not small.deaths, small.deaths
+
+
+def read_concurrently(node: Node) -> None:
+    reads = [web("GET", f"/v1/collections/register/{path}", also=[413]) for path in ("keys", "keys/siblings")]
+    reads += [web("GET", "/v1/conflicts?collection=register", also=[413]), redis(["STRLEN", "register:siblings"], also=b"memory")]
+    node.take_peak_mib()
+    with ThreadPoolExecutor(CLIENTS) as threads:
+        for read in reads:
+            list(threads.map(read, [node] * CLIENTS))
+    print(f"{node.limit_mib} MiB: {CLIENTS} readers cause a peak of {node.take_peak_mib()} MiB", flush=True)
+    assert not node.deaths, node.deaths
 
 
 def catches_up(node: Node, healthy: Node) -> bool:
@@ -77,7 +103,7 @@ def catches_up(node: Node, healthy: Node) -> bool:
             assert node.limit_mib < SUFFICIENT_MIB, "the node dies with the recommended limit"
             deaths += 1
             node.restart()
-        elif deaths and "double the memory limit" in (report := diagnose(healthy)):
+        elif deaths and "double the memory limit" in (report := run_command(healthy, "doctor")):
             assert "--force" not in report, report
             print(f"{node.limit_mib} MiB: crash loop reported after {deaths} deaths", flush=True)
             return False
@@ -86,9 +112,9 @@ def catches_up(node: Node, healthy: Node) -> bool:
     return True
 
 
-def diagnose(node: Node) -> str:
-    done = subprocess.run([node.program, "doctor"], env={"ATOLL_SERVER": node.url}, capture_output=True, text=True, check=False)
-    return " ".join(done.stdout.split())
+def run_command(node: Node, *arguments: str) -> str:
+    done = subprocess.run([node.program, *arguments], env={"ATOLL_SERVER": node.url}, capture_output=True, text=True, check=False)
+    return " ".join((done.stdout + done.stderr).split())
 
 
 if __name__ == "__main__":
