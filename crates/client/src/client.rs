@@ -344,7 +344,9 @@ impl Client {
         failed: Failed,
     ) -> Result<(), ClientError> {
         let Failed { error, told } = failed;
-        if trial.ends_at_timeout && matches!(error, ClientError::Timeout { .. }) {
+        if trial.ends_at_timeout
+            && matches!(error, ClientError::Timeout { timeout, .. } if timeout >= trial.timeout)
+        {
             self.servers.leave(place);
             return Err(error);
         }

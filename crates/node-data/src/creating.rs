@@ -139,7 +139,8 @@ impl Data {
                 [Subject::Key(&intent.key), Subject::Write(intent)]
                     .map(|subject| home_by(&**read, &lens, homes, subject))
             };
-            let [stored, written] = Box::pin(self.look_up_unmetered(look_up)).await?;
+            let [stored, written] =
+                Box::pin(self.look_up_keys(std::slice::from_ref(intent), look_up)).await?;
             if let Some((from, to)) = stored?.zip(written?).filter(|(from, to)| from != to) {
                 let detail = format!(
                     "the write would move key {:?} from home region {from} to {to}, and a selector or If-Match cannot be checked in \

@@ -5,9 +5,9 @@ use std::sync::atomic::Ordering;
 
 use atoll_core::state::SlotName;
 use atoll_core::{Operation, SlotWrite, returning, wire};
-use atoll_store::Arrival;
 use atoll_store::detach::Detach as _;
 use atoll_store::records::expiry;
+use atoll_store::{Arrival, footprint};
 
 use super::{Data, DataError};
 
@@ -101,8 +101,13 @@ impl Data {
         &self,
         keys: Vec<(u64, SlotName)>,
     ) -> Result<Vec<(u64, SlotName)>, DataError> {
+        let roots = keys.iter().map(|(_, root)| (&root.collection, &root.key));
+        let turn = match footprint::huge_load_bytes(&**self.node().engine(), roots) {
+            0 => None,
+            bytes => Box::pin(self.node().raft().group.turn_of(bytes)).await,
+        };
         self.run(move |data| {
-            let mut expired = Vec::new();
+            let (_turn, mut expired) = (turn, Vec::new());
             data.snapshot(|read| {
                 for (_, root) in keys {
                     if let Some(at_ms) = expiry::of_key(read, &root)? {

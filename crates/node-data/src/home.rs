@@ -222,7 +222,7 @@ impl Data {
             .any(|homes| matches!(homes.by, atoll_core::home::HomeBy::Field(_)));
         let look_up = || self.home_of(request, is_first);
         if reads_field {
-            Box::pin(self.look_up_unmetered(look_up)).await?
+            Box::pin(self.look_up_keys(&request.intents, look_up)).await?
         } else {
             look_up()
         }

@@ -10,13 +10,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use atoll_core::{DataType, VersionVector};
+use atoll_core::{CollectionName, DataType, Key, VersionVector};
 use atoll_node_host::memory::{MemoryError, Plan, Pool, ReadTurn, Reservation};
 use atoll_store::engine::{
     Bounds, Direction, EngineError, Family, HugeRecord, Read, Visit, scan_in_steps,
 };
 use atoll_store::query::{self, Slots};
-use atoll_store::records::deferred;
+use atoll_store::records::{deferred, slot_key};
 use atoll_store::{StoreError, footprint};
 
 use super::allowance::with_sufficient_limit;
@@ -234,6 +234,9 @@ struct Usage {
     /// See [`Read::count_rejected`].
     is_counting: bool,
     counted_bytes: usize,
+    /// The last key with huge slots that counting could not load, and their cost.
+    skipped_key: Option<(CollectionName, Key)>,
+    skipped_bytes: usize,
 }
 
 impl Usage {
@@ -286,6 +289,8 @@ impl Meter {
             shortage: None,
             is_counting: false,
             counted_bytes: 0,
+            skipped_key: None,
+            skipped_bytes: 0,
         });
         Meter {
             plan: *plan,
@@ -354,7 +359,19 @@ impl Meter {
         }
         // While counting, `grow_to` reserves nothing.
         let bytes: usize = record.load_bytes().max(usage.reservation.bytes());
-        Ok(usage.reservation.resize_within_limit(bytes, false).is_ok())
+        if usage.reservation.resize_within_limit(bytes, false).is_ok() {
+            return Ok(true);
+        }
+        // The slots of one key are in memory together.
+        let owner = slot_key::decode(&record.key)
+            .ok()
+            .map(|at| (at.collection, at.key));
+        if usage.skipped_key != owner {
+            (usage.skipped_key, usage.skipped_bytes) = (owner, 0);
+        }
+        usage.skipped_bytes += cost;
+        let needed: usize = held + usage.skipped_bytes;
+        usage.grow_to(needed).map(|()| false)
     }
 
     fn load_value(
@@ -534,7 +551,6 @@ mod tests {
     use std::ops::RangeBounds;
     use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-    use atoll_core::{CollectionName, Key};
     use atoll_node_host::memory::MemoryBudget;
     use atoll_store::engine::{Batch, Engine as _, MemoryEngine};
     use atoll_store::texts::Reader;

@@ -153,7 +153,7 @@ impl Data {
         };
         let (slots, vector) = self
             .short_read(|read| {
-                if crate::record_loads::has_huge_slot(read, &lens.spec.name, key) {
+                if footprint::huge_load_bytes(read, [(&lens.spec.name, key)]) > 0 {
                     return Ok(None);
                 }
                 kinds::of(lens.spec.data_type).slots(read, lens, key, READ_AT_ONCE_BYTES)

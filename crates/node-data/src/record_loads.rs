@@ -8,12 +8,12 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use atoll_core::{CollectionName, Key};
-use atoll_node_host::memory::MemoryBudget;
-use atoll_store::engine::{Budgeted, HugeRecord, Read};
-use atoll_store::records::slot_key;
+use atoll_core::intent::Intent;
+use atoll_node_host::memory::{MemoryBudget, Pool, Reservation};
+use atoll_store::engine::{Budgeted, Read};
+use atoll_store::footprint;
 
-use crate::{Data, RECORD_BYTES_MAX, WriteError};
+use crate::{Data, DataError, RECORD_BYTES_MAX, WriteError};
 
 /// The largest record as compressed, decompressed, cached and returned.
 const LOAD_BYTES: usize = 4 * RECORD_BYTES_MAX;
@@ -38,25 +38,17 @@ pub(crate) async fn await_turn(
 }
 
 impl Data {
-    /// [`RecordLoads::run_when_free`] for a lookup that reserves no memory, even for a huge slot. Only one such load runs at a time.
-    pub(crate) async fn look_up_unmetered<T>(
+    /// [`RecordLoads::run_when_free`] for a lookup of the keys of `intents`, with a reservation if a key has a huge slot.
+    pub(crate) async fn look_up_keys<T>(
         &self,
+        intents: &[Intent],
         look_up: impl FnOnce() -> T,
-    ) -> Result<T, WriteError> {
-        let loads: &RecordLoads = &self.0.record_loads;
-        let _alone = match HugeRecord::below(&**self.node().engine(), &[]) {
-            Some(_) => Some(loads.unmetered.lock().await),
-            None => None,
-        };
-        loads.run_when_free(look_up).await
+    ) -> Result<T, DataError> {
+        let keys = intents.iter().map(|one| (&one.collection, &one.key));
+        let mut memory: Reservation = self.memory().empty(Pool::Reads);
+        memory.resize_or_reject(footprint::huge_load_bytes(&**self.node().engine(), keys))?;
+        Ok(self.0.record_loads.run_when_free(look_up).await?)
     }
-}
-
-/// Whether a read of the key must reserve memory first.
-pub(crate) fn has_huge_slot(read: &dyn Read, collection: &CollectionName, key: &Key) -> bool {
-    // The first test needs no allocation.
-    HugeRecord::below(read, &[]).is_some()
-        && HugeRecord::below(read, &slot_key::key_prefix(collection, key)).is_some()
 }
 
 /// One short and one long read may always load. Further loads need free memory for the largest record.
@@ -65,7 +57,6 @@ pub(crate) struct RecordLoads {
     short: AtomicUsize,
     long: Mutex<()>,
     further: AtomicUsize,
-    unmetered: tokio::sync::Mutex<()>,
 }
 
 /// The permission to load one record.
@@ -81,7 +72,6 @@ impl RecordLoads {
             short: AtomicUsize::new(0),
             long: Mutex::new(()),
             further: AtomicUsize::new(0),
-            unmetered: tokio::sync::Mutex::new(()),
         }
     }
 

@@ -34,6 +34,7 @@ use crate::state_rpc::{NotGiven, Peer, Wants};
 use atoll_node_host::chores;
 use atoll_node_host::host::Host;
 use atoll_node_host::traffic::Purpose;
+use atoll_node_raft::reading_turn::ReadingTurn;
 use atoll_node_raft::suspects::Suspects;
 
 /// Between two rounds, and after a question that nobody has answered.
@@ -62,6 +63,8 @@ pub struct Comparing {
 struct Found {
     /// When the last whole round began that left nothing suspected.
     round_began: Duration,
+    /// Whether the current round has passed over a slot that is too large for either node.
+    has_skipped: bool,
     /// What differs and is not repaired, by slot.
     open: BTreeMap<Bytes, Difference>,
     /// When the slots were found that the region has repaired, as read a moment ago.
@@ -127,8 +130,13 @@ pub(crate) async fn walk(inner: Arc<Comparing>) {
         match Box::pin(inner.compare_next(from.clone(), asked, &mut stride)).await {
             Ok((to, rest)) if to < compare::END => (from, pause) = (to, rest),
             Ok((_, rest)) => {
-                whole_round_began = began;
-                (from, pause, failures) = (Bytes::new(), rest.max(REST), 0);
+                if std::mem::take(&mut inner.found().has_skipped) {
+                    // Another region may have the memory.
+                    failures += 1;
+                } else {
+                    (whole_round_began, failures) = (began, 0);
+                }
+                (from, pause) = (Bytes::new(), rest.max(REST));
                 stride = Stride::default();
             }
             Err(why) => {
@@ -325,9 +333,11 @@ impl Comparing {
             discounts_of: Bytes::new(),
             stamps: self.rollback.stamps_for(&VersionVector::new()),
         };
-        let answer: Answer = peer
-            .ask(&self.raft, &self.board, Wants::Compare(question))
-            .await?;
+        let asked = peer.ask(&self.raft, &self.board, Wants::Compare(question));
+        let answer: Answer = match asked.await {
+            Err(why) if huge_slots::is_lack_of_memory(&why) => return Ok((None, Duration::ZERO)),
+            answer => answer?,
+        };
         let is_equal = answer.records.to == to
             && digest.is_some_and(|digest| digest.to_be_bytes() == answer.digest[..]);
         let their_work = Duration::from_micros(answer.work_micros);
@@ -347,10 +357,7 @@ impl Comparing {
             to: compare::END,
         });
         if let Err(why) = self.check_memory(&step) {
-            // The round continues, but is not confirmed.
-            chores::failed(why);
-            self.mismatches.add(step.range.clone());
-            return Ok((step.range.to, Duration::ZERO));
+            return Ok(self.skip(&from, why));
         }
         let turn = self.turn_for(&step).await;
         let (mut mine, read) = self
@@ -377,9 +384,11 @@ impl Comparing {
             discounts_of: Bytes::new(),
             stamps: self.rollback.stamps_for(mine.vector()),
         };
-        let answer: Answer = peer
-            .ask(&self.raft, &self.board, Wants::Compare(question))
-            .await?;
+        let asked = peer.ask(&self.raft, &self.board, Wants::Compare(question));
+        let answer: Answer = match asked.await {
+            Err(why) if huge_slots::is_lack_of_memory(&why) => return Ok(self.skip(&from, why)),
+            answer => answer?,
+        };
         let theirs = self.reach_vector(answer.records.vector).await?;
         // Advancing would load that entry, possibly while the next one is applied.
         if !mine.vector().covers_all(&theirs)
@@ -438,8 +447,11 @@ impl Comparing {
         } else {
             (range, None)
         };
+        // The read continues if the peer disconnects.
+        let turn: Option<Arc<ReadingTurn>> = turn.map(Arc::new);
+        let held: Option<Arc<ReadingTurn>> = turn.clone();
         let read = self.timed(move |read| {
-            let _turn = turn;
+            let _turn = held;
             if !discounts_of.is_empty() {
                 let page: Records = Records::read_discounts(read, &discounts_of, range.from)?;
                 return Ok((page, Bytes::new()));
@@ -476,14 +488,18 @@ impl Comparing {
                 .try_into()
                 .unwrap_or(u32::MAX),
         );
-        Ok(copy::seal(&Answer {
+        let sealed: Bytes = copy::seal(&Answer {
             records,
             digest,
             work_micros,
             askers,
             node: self.raft.me.name.clone(),
             replica: incarnation.replica.0,
-        }))
+        });
+        Ok(match turn {
+            Some(_) => self.charge_until_sent(sealed),
+            None => sealed,
+        })
     }
 
     async fn reach_vector(&self, vector: pb::Vector) -> Result<VersionVector, String> {

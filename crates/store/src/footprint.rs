@@ -1,16 +1,19 @@
-//! The memory that a reader needs for whole keys, which it [reserves](crate::engine::Read::reserve_memory) while loading them.
+//! The memory that a reader needs for whole keys, which it [reserves](Read::reserve_memory) while loading them.
 //!
 //! The size of a record is no measure of that: a short one decodes to over ten times its size, and a Set's elements are in its paths.
 
+use std::ops::Bound;
 use std::sync::Arc;
 
 use atoll_core::content::Content;
 use atoll_core::counter::Discount;
 use atoll_core::provenance::Lineage;
 use atoll_core::slot::Version;
-use atoll_core::{DataType, Dot, Key, Path, Slot};
+use atoll_core::{CollectionName, DataType, Dot, Key, Path, Slot};
 
+use crate::engine::{Bounds, Direction, Family, HugeRecord, Read};
 use crate::query::Slots;
+use crate::records::slot_key;
 
 /// A page takes no further key beyond this, so that pages of small keys fit into a small node.
 pub(crate) const PAGE_BYTES_MAX: usize = 96 << 20;
@@ -310,6 +313,28 @@ fn text_bytes(raw: &[u8]) -> usize {
     let controls = raw.iter().filter(|byte| byte.is_ascii_control()).count();
     let invalid: usize = raw.utf8_chunks().map(|chunk| chunk.invalid().len()).sum();
     TEXT_COPIES * raw.len() + 2 * (5 * controls + 3 * invalid)
+}
+
+/// The memory that loads the largest huge slot of some keys. Zero if they have none.
+pub fn huge_load_bytes<'a>(
+    read: &dyn Read,
+    keys: impl IntoIterator<Item = (&'a CollectionName, &'a Key)>,
+) -> usize {
+    // Most stores have none, and this test allocates nothing.
+    if HugeRecord::below(read, &[]).is_none() {
+        return 0;
+    }
+    let mut most: usize = 0;
+    for (collection, key) in keys {
+        let prefix: Vec<u8> = slot_key::key_prefix(collection, key);
+        let mut next: Option<HugeRecord> = HugeRecord::below(read, &prefix);
+        while let Some(record) = next.filter(|record| record.key.starts_with(&prefix)) {
+            most = most.max(record.load_bytes());
+            let rest: Bounds<'_> = (Bound::Excluded(&record.key), Bound::Unbounded);
+            next = read.first_huge(Family::State, rest, Direction::Forward);
+        }
+    }
+    most
 }
 
 #[cfg(test)]

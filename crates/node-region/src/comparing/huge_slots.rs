@@ -1,9 +1,12 @@
 //! A huge slot is compared alone, in a turn with other large work, and only on a node that has the memory for it.
 
 use std::ops::Bound;
+use std::time::Duration;
 
 use bytes::Bytes;
 
+use atoll_node_host::chores;
+use atoll_node_host::memory::{Pool, Reservation};
 use atoll_node_raft::reading_turn::ReadingTurn;
 use atoll_store::engine::{Direction, Family, HugeRecord};
 
@@ -14,6 +17,24 @@ use crate::state_rpc::comparing::Range;
 const IDLE_BYTES: usize = 96 << 20;
 /// A node keeps its own copy while it waits for a peer, and meanwhile loads the slot for another peer.
 const COPIES: usize = 3;
+/// Peers recognize the error by this text.
+const LACKS_MEMORY: &str = "cannot compare a record";
+
+/// Whether a peer is too small for the first slot of the requested range.
+pub(super) fn is_lack_of_memory(error: &str) -> bool {
+    error.contains(LACKS_MEMORY)
+}
+
+struct Charged {
+    bytes: Bytes,
+    _memory: Reservation,
+}
+
+impl AsRef<[u8]> for Charged {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
 
 /// The first slots of a range: either one huge slot, or only others.
 pub(super) struct Step {
@@ -47,7 +68,7 @@ impl Comparing {
         match (&step.huge, limit_bytes) {
             (Some(record), Some(limit)) if IDLE_BYTES + COPIES * record.bytes > limit => {
                 Err(format!(
-                    "node {} cannot compare a record of {} MiB: raise its memory limit to at least {} MiB",
+                    "node {} {LACKS_MEMORY} of {} MiB: raise its memory limit to at least {} MiB",
                     self.raft.me.name,
                     record.bytes >> 20,
                     (IDLE_BYTES + COPIES * record.bytes).div_ceil(1 << 20),
@@ -55,6 +76,21 @@ impl Comparing {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Continues the round after `slot`, but leaves the round unconfirmed. Returns the next start, and no pause.
+    pub(super) fn skip(&self, slot: &Bytes, why: String) -> (Bytes, Duration) {
+        chores::failed(why);
+        self.found().has_skipped = true;
+        (Range::of(slot).to, Duration::ZERO)
+    }
+
+    /// A response outlives its turn, so the next turn must see its memory.
+    pub(super) fn charge_until_sent(&self, bytes: Bytes) -> Bytes {
+        Bytes::from_owner(Charged {
+            _memory: self.host.memory.charge(Pool::Replication, bytes.len()),
+            bytes,
+        })
     }
 
     /// Waits for the memory to load the step's huge slot, if the step has one.
@@ -68,7 +104,6 @@ impl Comparing {
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
-    use std::time::Duration;
 
     use atoll_store::engine::{Batch, HUGE_VALUE_BYTES};
     use atoll_store::{compare, copy};
@@ -117,20 +152,21 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_small_node_names_the_memory_and_confirms_no_round() {
+    async fn a_small_node_names_the_memory_and_suspects_nothing() {
         let directory = tempfile::tempdir().unwrap();
-        let (_eu, comparing) = with_huge_slot(&directory, 128).await;
+        let (eu, comparing) = with_huge_slot(&directory, 128).await;
         let answered = comparing.answer(question(HUGE)).await.unwrap_err();
         let judged = Box::pin(comparing.judge(Range::of(&HUGE)))
             .await
             .err()
             .unwrap();
         for error in [answered.to_string(), judged] {
+            assert!(is_lack_of_memory(&error));
             assert!(error.ends_with("to at least 145 MiB"), "{error}");
         }
         let (to, _) = Box::pin(comparing.compare_chunk(HUGE, None)).await.unwrap();
         assert_eq!(to, compare::after(&HUGE));
-        comparing.confirm_round(Duration::from_secs(1));
-        assert_eq!(comparing.found().round_began, Duration::ZERO);
+        Box::pin(comparing.recheck(None)).await;
+        assert!(comparing.found().has_skipped && eu.raft.published.suspects.is_empty());
     }
 }

@@ -196,6 +196,7 @@ impl RocksEngine {
         drop(given);
         if let Some(updates) = &updates {
             updates.add_to(&mut write);
+            self.sizes.apply(updates.growth(&self.sizes));
         }
         let bytes = write.size_in_bytes();
         self.database

@@ -95,7 +95,6 @@ impl Sizes {
         Some(updates).filter(|updates| updates.rows().next().is_some())
     }
 
-    /// Called once the records are written.
     pub(super) fn apply(&self, updates: Updates) {
         let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
         for (sizes, changed) in known.iter_mut().zip(updates.0) {
@@ -117,6 +116,15 @@ impl Updates {
             let changed = self.0[family.ordinal()].iter();
             changed.map(move |(key, bytes)| ([&row_prefix(family), &key[..]].concat(), *bytes))
         })
+    }
+
+    /// The part that readers must know before the records are written.
+    pub(super) fn growth(&self, sizes: &Sizes) -> Updates {
+        let (known, mut grown) = (sizes.known(), self.0.clone());
+        for (changed, earlier) in grown.iter_mut().zip(known.iter()) {
+            changed.retain(|key, bytes| bytes.as_ref() > earlier.get(key));
+        }
+        Updates(grown)
     }
 
     pub(super) fn add_to(&self, write: &mut WriteBatch) {
