@@ -79,6 +79,7 @@ def main() -> None:
         read_concurrently(small)
         assert "Stored records not compared: small" in run_command(origins[0], "verify", "--timeout", "5s")
         assert "raise its memory limit" in run_command(small, "verify", "--timeout", "5s")
+        assert "raise its memory limit" in small.config.with_suffix(".log").read_text()
         print(f"{small.limit_mib} MiB: the comparison is rejected, with a peak of {small.take_peak_mib()} MiB")
         assert not small.deaths, small.deaths
 

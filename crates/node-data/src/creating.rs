@@ -131,16 +131,14 @@ impl Data {
             for seen in &write.seen {
                 self.reach(seen, write.within).await?;
             }
-            let (lens, read) = (
-                super::lens(&catalog, &intent.collection)?,
-                self.node().engine(),
-            );
+            let lens = super::lens(&catalog, &intent.collection)?;
+            let subjects = || [Subject::Key(&intent.key), Subject::Write(intent)];
             let look_up = || {
-                [Subject::Key(&intent.key), Subject::Write(intent)]
-                    .map(|subject| home_by(&**read, &lens, homes, subject))
+                self.look_up_keys(std::slice::from_ref(intent), |read| {
+                    subjects().map(|subject| home_by(read, &lens, homes, subject))
+                })
             };
-            let [stored, written] =
-                Box::pin(self.look_up_keys(std::slice::from_ref(intent), look_up)).await?;
+            let [stored, written] = Box::pin(self.0.record_loads.run_when_free(look_up)).await??;
             if let Some((from, to)) = stored?.zip(written?).filter(|(from, to)| from != to) {
                 let detail = format!(
                     "the write would move key {:?} from home region {from} to {to}, and a selector or If-Match cannot be checked in \

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use atoll_core::intent::{Intent, Refusal, Rejection};
 use atoll_core::{CollectionName, Key, RegionName};
-use atoll_store::engine::{Budgeted, Read};
+use atoll_store::engine::Read;
 use atoll_store::placement::Placement;
 use atoll_store::{Request, query};
 
@@ -222,7 +222,7 @@ impl Data {
             .any(|homes| matches!(homes.by, atoll_core::home::HomeBy::Field(_)));
         let look_up = || self.home_of(request, is_first);
         if reads_field {
-            Box::pin(self.look_up_keys(&request.intents, look_up)).await?
+            Box::pin(self.0.record_loads.run_when_free(look_up)).await?
         } else {
             look_up()
         }
@@ -247,9 +247,7 @@ impl Data {
         };
         // The stored fields that select the homes of a batch can add up to gigabytes.
         let place = |read: &dyn Read| placement.of(read, request);
-        let placed = Budgeted::attempt(&*node.raft().engine, self.work().deadline(), place)
-            .unwrap_or_else(|| self.work().run_here(|| place(&*node.raft().engine)));
-        match placed? {
+        match self.look_up_keys(&request.intents, place)?? {
             Ok(home) => Ok(home),
             // A region that joins or leaves says that instead.
             Err(rejection) => Err(node

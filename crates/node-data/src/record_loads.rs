@@ -38,16 +38,20 @@ pub(crate) async fn await_turn(
 }
 
 impl Data {
-    /// [`RecordLoads::run_when_free`] for a lookup of the keys of `intents`, with a reservation if a key has a huge slot.
-    pub(crate) async fn look_up_keys<T>(
+    /// Runs a lookup in the stored keys of `intents`. A long lookup reserves the memory for a huge slot of those keys.
+    pub(crate) fn look_up_keys<T>(
         &self,
         intents: &[Intent],
-        look_up: impl FnOnce() -> T,
+        look_up: impl Fn(&dyn Read) -> T,
     ) -> Result<T, DataError> {
+        let read: &dyn Read = &**self.node().engine();
+        if let Some(found) = Budgeted::attempt(read, self.work().deadline(), &look_up) {
+            return Ok(found);
+        }
         let keys = intents.iter().map(|one| (&one.collection, &one.key));
         let mut memory: Reservation = self.memory().empty(Pool::Reads);
-        memory.resize_or_reject(footprint::huge_load_bytes(&**self.node().engine(), keys))?;
-        Ok(self.0.record_loads.run_when_free(look_up).await?)
+        memory.resize_or_reject(footprint::huge_load_bytes(read, keys))?;
+        Ok(self.work().run_here(|| look_up(read)))
     }
 }
 

@@ -63,8 +63,8 @@ pub struct Comparing {
 struct Found {
     /// When the last whole round began that left nothing suspected.
     round_began: Duration,
-    /// Whether the current round has passed over a slot that is too large for either node.
-    has_skipped: bool,
+    /// The largest slot that this node has logged as too large.
+    rejected_bytes: usize,
     /// What differs and is not repaired, by slot.
     open: BTreeMap<Bytes, Difference>,
     /// When the slots were found that the region has repaired, as read a moment ago.
@@ -99,6 +99,8 @@ pub(crate) async fn walk(inner: Arc<Comparing>) {
     let (mut from, mut began, mut peer, mut failures) = (Bytes::new(), Duration::ZERO, None, 0);
     let (mut pause, mut stride) = (REST, Stride::default());
     let (mut whole_round_began, mut recheck_at) = (Duration::ZERO, Duration::ZERO);
+    // Whether this round has passed over a slot that is too large for either node.
+    let mut has_skipped: bool = false;
     loop {
         chores::rest(pause).await;
         pause = REST;
@@ -127,10 +129,15 @@ pub(crate) async fn walk(inner: Arc<Comparing>) {
             recheck_at = inner.host.clock.elapsed() + REST;
         }
         let asked = peer.as_mut().map(|(_, peer)| peer);
-        match Box::pin(inner.compare_next(from.clone(), asked, &mut stride)).await {
+        let compared = Box::pin(inner.compare_next(from.clone(), asked, &mut stride)).await;
+        match compared.or_else(|why| {
+            let next: Bytes = huge_slots::skip(&from, why)?;
+            has_skipped = true;
+            Ok::<_, String>((next, Duration::ZERO))
+        }) {
             Ok((to, rest)) if to < compare::END => (from, pause) = (to, rest),
             Ok((_, rest)) => {
-                if std::mem::take(&mut inner.found().has_skipped) {
+                if std::mem::take(&mut has_skipped) {
                     // Another region may have the memory.
                     failures += 1;
                 } else {
@@ -333,11 +340,9 @@ impl Comparing {
             discounts_of: Bytes::new(),
             stamps: self.rollback.stamps_for(&VersionVector::new()),
         };
-        let asked = peer.ask(&self.raft, &self.board, Wants::Compare(question));
-        let answer: Answer = match asked.await {
-            Err(why) if huge_slots::is_lack_of_memory(&why) => return Ok((None, Duration::ZERO)),
-            answer => answer?,
-        };
+        let answer: Answer = peer
+            .ask(&self.raft, &self.board, Wants::Compare(question))
+            .await?;
         let is_equal = answer.records.to == to
             && digest.is_some_and(|digest| digest.to_be_bytes() == answer.digest[..]);
         let their_work = Duration::from_micros(answer.work_micros);
@@ -356,9 +361,7 @@ impl Comparing {
             from: from.clone(),
             to: compare::END,
         });
-        if let Err(why) = self.check_memory(&step) {
-            return Ok(self.skip(&from, why));
-        }
+        self.check_memory(&step)?;
         let turn = self.turn_for(&step).await;
         let (mut mine, read) = self
             .timed(move |read| {
@@ -384,11 +387,9 @@ impl Comparing {
             discounts_of: Bytes::new(),
             stamps: self.rollback.stamps_for(mine.vector()),
         };
-        let asked = peer.ask(&self.raft, &self.board, Wants::Compare(question));
-        let answer: Answer = match asked.await {
-            Err(why) if huge_slots::is_lack_of_memory(&why) => return Ok(self.skip(&from, why)),
-            answer => answer?,
-        };
+        let answer: Answer = peer
+            .ask(&self.raft, &self.board, Wants::Compare(question))
+            .await?;
         let theirs = self.reach_vector(answer.records.vector).await?;
         // Advancing would load that entry, possibly while the next one is applied.
         if !mine.vector().covers_all(&theirs)

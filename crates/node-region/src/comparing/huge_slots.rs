@@ -1,7 +1,6 @@
 //! A huge slot is compared alone, in a turn with other large work, and only on a node that has the memory for it.
 
 use std::ops::Bound;
-use std::time::Duration;
 
 use bytes::Bytes;
 
@@ -20,9 +19,13 @@ const COPIES: usize = 3;
 /// Peers recognize the error by this text.
 const LACKS_MEMORY: &str = "cannot compare a record";
 
-/// Whether a peer is too small for the first slot of the requested range.
-pub(super) fn is_lack_of_memory(error: &str) -> bool {
-    error.contains(LACKS_MEMORY)
+/// Where to continue if `error` says that this node or its peer is too small for `slot`. Returns any other error.
+pub(super) fn skip(slot: &Bytes, error: String) -> Result<Bytes, String> {
+    if !error.contains(LACKS_MEMORY) {
+        return Err(error);
+    }
+    chores::failed(error);
+    Ok(Range::of(slot).to)
 }
 
 struct Charged {
@@ -65,24 +68,25 @@ impl Comparing {
     /// Fails if the step could exhaust this node's memory.
     pub(super) fn check_memory(&self, step: &Step) -> Result<(), String> {
         let limit_bytes: Option<usize> = self.host.memory.plan().limit_bytes;
-        match (&step.huge, limit_bytes) {
-            (Some(record), Some(limit)) if IDLE_BYTES + COPIES * record.bytes > limit => {
-                Err(format!(
-                    "node {} {LACKS_MEMORY} of {} MiB: raise its memory limit to at least {} MiB",
-                    self.raft.me.name,
-                    record.bytes >> 20,
-                    (IDLE_BYTES + COPIES * record.bytes).div_ceil(1 << 20),
-                ))
-            }
-            _ => Ok(()),
+        let Some((record, limit_bytes)) = step.huge.as_ref().zip(limit_bytes) else {
+            return Ok(());
+        };
+        let needed_bytes: usize = IDLE_BYTES + COPIES * record.bytes;
+        if needed_bytes <= limit_bytes {
+            return Ok(());
         }
-    }
-
-    /// Continues the round after `slot`, but leaves the round unconfirmed. Returns the next start, and no pause.
-    pub(super) fn skip(&self, slot: &Bytes, why: String) -> (Bytes, Duration) {
-        chores::failed(why);
-        self.found().has_skipped = true;
-        (Range::of(slot).to, Duration::ZERO)
+        let error: String = format!(
+            "node {} {LACKS_MEMORY} of {} MiB: raise its memory limit to at least {} MiB",
+            self.raft.me.name,
+            record.bytes >> 20,
+            needed_bytes.div_ceil(1 << 20),
+        );
+        let mut found = self.found();
+        if record.bytes > found.rejected_bytes {
+            found.rejected_bytes = record.bytes;
+            tracing::warn!("{error}");
+        }
+        Err(error)
     }
 
     /// A response outlives its turn, so the next turn must see its memory.
@@ -104,6 +108,7 @@ impl Comparing {
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
+    use std::time::Duration;
 
     use atoll_store::engine::{Batch, HUGE_VALUE_BYTES};
     use atoll_store::{compare, copy};
@@ -161,12 +166,33 @@ mod tests {
             .err()
             .unwrap();
         for error in [answered.to_string(), judged] {
-            assert!(is_lack_of_memory(&error));
+            assert_eq!(skip(&HUGE, error.clone()), Ok(compare::after(&HUGE)));
             assert!(error.ends_with("to at least 145 MiB"), "{error}");
         }
-        let (to, _) = Box::pin(comparing.compare_chunk(HUGE, None)).await.unwrap();
-        assert_eq!(to, compare::after(&HUGE));
-        Box::pin(comparing.recheck(None)).await;
-        assert!(comparing.found().has_skipped && eu.raft.published.suspects.is_empty());
+        let suspects = &eu.raft.published.suspects;
+        suspects.add(Range::of(&HUGE));
+        Box::pin(comparing.work_on(suspects.next().await))
+            .await
+            .unwrap();
+        assert!(suspects.is_empty());
+    }
+
+    #[tokio::test]
+    async fn a_round_continues_after_a_skipped_slot_and_stays_unconfirmed() {
+        let directory = tempfile::tempdir().unwrap();
+        let (eu, comparing) = with_huge_slot(&directory, 128).await;
+        tokio::time::pause();
+        let walking = tokio::spawn(super::super::walk(Arc::clone(&comparing)));
+        let suspects = &eu.raft.published.suspects;
+        tokio::time::sleep(Duration::from_secs(60)).await;
+        assert_eq!(comparing.found().round_began, Duration::ZERO);
+        assert!(suspects.is_empty());
+
+        let mut batch = Batch::new();
+        batch.put(Family::State, b"later", b"corrupt");
+        eu.raft.engine.commit(&batch).unwrap();
+        tokio::time::sleep(Duration::from_secs(60)).await;
+        walking.abort();
+        assert_eq!(suspects.current().unwrap().from, compare::after(&HUGE));
     }
 }

@@ -20,7 +20,7 @@ use atoll_store::records::difference::{Difference, KEPT_MAX, SlotCopy};
 use atoll_store::records::{pending_repair, slot, slot_key};
 use atoll_store::{StoreError, Upkeep, query};
 
-use super::{Comparing, Step};
+use super::{Comparing, Step, huge_slots};
 use crate::state_rpc::comparing::{Answer, Question, Range};
 use crate::state_rpc::{Peer, Wants};
 use atoll_node_host::chores;
@@ -124,7 +124,8 @@ impl Comparing {
             let to: Bytes = range.to.clone();
             self.tell(peer, range).await.map(|()| to)
         } else {
-            Box::pin(self.judge(range)).await.map(|judged| judged.to)
+            let judged = Box::pin(self.judge(range.clone())).await;
+            (judged.map(|judged| judged.to)).or_else(|why| huge_slots::skip(&range.from, why))
         };
         let suspects: &Suspects = &self.raft.published.suspects;
         let to: Bytes = reached.inspect_err(|_| {
