@@ -131,7 +131,8 @@ pub(crate) async fn walk(inner: Arc<Comparing>) {
         let asked = peer.as_mut().map(|(_, peer)| peer);
         let compared = Box::pin(inner.compare_next(from.clone(), asked, &mut stride)).await;
         match compared.or_else(|why| {
-            let next: Bytes = huge_slots::skip(&from, why)?;
+            let next: Bytes = huge_slots::skip(&from, why.clone())?;
+            chores::failed(why);
             has_skipped = true;
             Ok::<_, String>((next, Duration::ZERO))
         }) {

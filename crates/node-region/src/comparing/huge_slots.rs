@@ -4,7 +4,6 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 
-use atoll_node_host::chores;
 use atoll_node_host::memory::{Pool, Reservation};
 use atoll_node_raft::reading_turn::ReadingTurn;
 use atoll_store::engine::{Direction, Family, HugeRecord};
@@ -21,11 +20,11 @@ const LACKS_MEMORY: &str = "cannot compare a record";
 
 /// Where to continue if `error` says that this node or its peer is too small for `slot`. Returns any other error.
 pub(super) fn skip(slot: &Bytes, error: String) -> Result<Bytes, String> {
-    if !error.contains(LACKS_MEMORY) {
-        return Err(error);
+    if error.contains(LACKS_MEMORY) {
+        Ok(Range::of(slot).to)
+    } else {
+        Err(error)
     }
-    chores::failed(error);
-    Ok(Range::of(slot).to)
 }
 
 struct Charged {
