@@ -275,7 +275,7 @@ pub(super) async fn info(call: Call, name: String) -> Result<Response> {
     let view_index = json!({
         "language": design.language(), "signature": format!("{signature:032x}"), "update_seq": reached, "purge_seq": 0,
         "updates_pending": {"total": changes - reached}, "compact_running": false, "waiting_commit": false,
-        "updater_running": reached < changes && known.iter().any(Option::is_some),
+        "updater_running": reached < changes && known.iter().flatten().any(|index| !index.is_paused()),
     });
     Ok(out::json(
         200,

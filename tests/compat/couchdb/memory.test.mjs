@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 
-import { ask, call, processes } from "../../support/store.mjs";
+import { ask, call, processes, until } from "../../support/store.mjs";
 
 process.env.ATOLL_MEMORY_LIMIT = "256Mi";
 const store = await processes({ nodes: ["eu"], collections: [{ name: "notes", type: "Revisions" }, { name: "cache", type: "Mixed" }] });
@@ -107,6 +107,30 @@ test("overlapping fields keep their order, and their copies are reserved", async
   await call("POST", `${url}/_index`, { index: { fields } });
   await lacksMemory(`${url}/_find`, { selector: {}, sort: fields });
   await call("DELETE", url);
+});
+
+test("an index that is too large is not rebuilt in the background, and follows its database again after a successful query", async () => {
+  const url = await database("oversized", { _id: "a", a: ["x".repeat(1e6)] }, { _id: "_design/small", views: { n: { map } } });
+  const fields = many(300, (n) => `a.${"0".repeat(n + 1)}`);
+  const info = async (design) => (await call("GET", `${url}/_design/${design}/_info`)).view_index;
+  const rejections = async () => `${(await ask("GET", `${store.servers.eu}/metrics`)).bytes}`.match(/^atoll_memory_rejections_total.*/gm).sort();
+  async function follows(design) {
+    await call("POST", url, {});
+    await until(`${design} has all changes`, async () => (await info(design)).updates_pending.total === 0);
+  }
+  await call("POST", `${url}/_index`, { index: { fields }, ddoc: "large" });
+  await call("GET", `${url}/_design/small/_view/n`);
+  const find = () => ask("POST", `${url}/_find`, { selector: {}, sort: fields });
+  await until("the node is too small", async () => (await find()).status === 413);
+  const before = await rejections();
+  // Each round of the small view is also a round of the large index.
+  for (let round = 0; round < 4; round++) await follows("small");
+  assert.deepEqual(await rejections(), before);
+  assert.equal((await info("large")).updater_running, false);
+
+  await call("DELETE", `${url}/a?rev=${(await call("GET", `${url}/a`))._rev}`);
+  assert.equal((await find()).status, 200);
+  await follows("large");
 });
 
 test("a batch reserves the parsed elements of a Mixed key", async () => {

@@ -3,6 +3,7 @@
 //! An index is built when it is first asked, and from then on follows its database.
 
 mod definition;
+mod failure;
 mod rows;
 mod update;
 
@@ -168,7 +169,7 @@ async fn follow(index: &Index) {
         changed.mark_unchanged();
         let updated = match is_defined(index).await {
             Ok(false) => return,
-            Ok(true) => index.update(false).await,
+            Ok(true) => index.update_in_background().await,
             Err(error) => Err(error),
         };
         // The next query meets any other failure itself.

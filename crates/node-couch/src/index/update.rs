@@ -1,9 +1,10 @@
 //! Brings an index up to date from its database's changes.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, MutexGuard, PoisonError};
 
-use tokio::sync::{Mutex, RwLock};
+use tokio::sync::{Mutex, OwnedMutexGuard, RwLock};
+use tokio::time::Instant;
 
 use atoll_core::revisions::{Sequence, keys};
 use atoll_core::{ReplicaId, VersionVector};
@@ -14,7 +15,9 @@ use atoll_store::engine::EngineError;
 use atoll_store::revisions::{Reader, Span, Totals};
 
 use super::definition::Mapped;
+use super::failure::Failure;
 use super::{Definition, Page, Row, Rows, Scratch};
+use crate::error::Error;
 use crate::memory::PageMemory;
 use crate::shown::{Extras, Opened, PAGE_BYTES};
 use crate::{Result, memory, server};
@@ -28,6 +31,14 @@ pub(crate) struct Index {
     state: Arc<RwLock<State>>,
     /// Held while it is updated.
     turn: Arc<Mutex<()>>,
+    /// Set before the turn is released, so that a background update that waits for the turn does not repeat the failure.
+    failure: std::sync::Mutex<Option<Failure>>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Caller {
+    Query { may_be_stale: bool },
+    Background,
 }
 
 struct State {
@@ -72,6 +83,7 @@ impl Index {
             scratch,
             state: Arc::new(RwLock::new(state)),
             turn: Arc::default(),
+            failure: std::sync::Mutex::default(),
         }
     }
 
@@ -120,6 +132,27 @@ impl Index {
 
     /// Returns when it has all changes that there are now. With `may_be_stale`, it is enough that it had all once.
     pub(crate) async fn update(&self, may_be_stale: bool) -> Result<()> {
+        self.failure().iter_mut().for_each(Failure::record_query);
+        self.update_for(Caller::Query { may_be_stale }).await
+    }
+
+    /// Like [`Index::update`], but does nothing while the index [is paused](Index::is_paused).
+    pub(super) async fn update_in_background(&self) -> Result<()> {
+        self.update_for(Caller::Background).await
+    }
+
+    /// Whether a failed update keeps the background task from updating the index.
+    pub(crate) fn is_paused(&self) -> bool {
+        self.failure()
+            .is_some_and(|failure| !failure.allows_retry(Instant::now()))
+    }
+
+    fn failure(&self) -> MutexGuard<'_, Option<Failure>> {
+        self.failure.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn update_for(&self, caller: Caller) -> Result<()> {
+        let may_be_stale: bool = caller == Caller::Query { may_be_stale: true };
         let mut goal = self.goal().await?;
         loop {
             let is_reached = |progress: &Progress| {
@@ -133,36 +166,53 @@ impl Index {
             if is_reached(&self.state.read().await.progress) {
                 return Ok(());
             }
-            let turn = Arc::clone(&self.turn).lock_owned().await;
+            let turn = Arc::new(Arc::clone(&self.turn).lock_owned().await);
             let progress = self.state.read().await.progress.clone();
-            if is_reached(&progress) {
+            if is_reached(&progress) || (caller == Caller::Background && self.is_paused()) {
                 return Ok(());
             }
-            let Changes {
-                reached,
-                documents,
-                deleted,
-            } = self.changes(progress.clone()).await?;
-            // `documents` has no reservation until `Definition::rows`, so nothing may wait before that call.
-            let is_goal_stale: bool = reached.era != goal.era;
-            let ids = Vec::from_iter(documents.iter().map(|document| document.id.clone()));
-            let mut new = BTreeMap::from_iter(deleted.into_iter().map(|id| (id, Vec::new())));
-            let (rows, held) = self.definition.rows(&self.database, documents).await?;
-            new.extend(ids.into_iter().zip(rows));
-            let fresh = (reached.era != progress.era).then(|| self.scratch.rows());
-            let mut state = Arc::clone(&self.state).write_owned().await;
-            // It runs to its end also if the client goes away.
-            let stored = self.database.data.work().run(move || {
-                let _guards = (turn, held);
-                state.progress = Progress::default();
-                fresh.into_iter().for_each(|fresh| state.rows = fresh);
-                state.rows.replace(&new).map(|()| state.progress = reached)
-            });
-            stored.await.map_err(|_| DataError::EndedEarly)??;
-            if is_goal_stale {
+            let added = self.add_page(progress, Arc::clone(&turn)).await;
+            self.record_outcome(added.as_ref().err());
+            drop(turn);
+            if added? != goal.era {
                 goal = self.goal().await?;
             }
         }
+    }
+
+    /// Adds the rows of the changes that follow `progress`, and returns their era.
+    async fn add_page(
+        &self,
+        progress: Progress,
+        turn: Arc<OwnedMutexGuard<()>>,
+    ) -> Result<Option<Era>> {
+        let Changes {
+            reached,
+            documents,
+            deleted,
+        } = self.changes(progress.clone()).await?;
+        // `documents` has no reservation until `Definition::rows`, so nothing may wait before that call.
+        let era: Option<Era> = reached.era.clone();
+        let ids = Vec::from_iter(documents.iter().map(|document| document.id.clone()));
+        let mut new = BTreeMap::from_iter(deleted.into_iter().map(|id| (id, Vec::new())));
+        let (rows, held) = self.definition.rows(&self.database, documents).await?;
+        new.extend(ids.into_iter().zip(rows));
+        let fresh = (reached.era != progress.era).then(|| self.scratch.rows());
+        let mut state = Arc::clone(&self.state).write_owned().await;
+        // It runs to its end also if the client goes away.
+        let stored = self.database.data.work().run(move || {
+            let _guards = (turn, held);
+            state.progress = Progress::default();
+            fresh.into_iter().for_each(|fresh| state.rows = fresh);
+            state.rows.replace(&new).map(|()| state.progress = reached)
+        });
+        stored.await.map_err(|_| DataError::EndedEarly)??;
+        Ok(era)
+    }
+
+    fn record_outcome(&self, error: Option<&Error>) {
+        let mut failure = self.failure();
+        *failure = error.map(|error| Failure::after(*failure, error, Instant::now()));
     }
 
     async fn goal(&self) -> Result<Progress> {
