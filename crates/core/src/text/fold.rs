@@ -51,17 +51,22 @@ struct Named {
 
 impl Text {
     /// What a region is to fold while the text is being written.
+    ///
+    /// A whole is due only in place of a bundle, so a whole that always fails is not tried again for every update.
     #[must_use]
     pub fn due(&self, me: ReplicaId) -> Option<Fold> {
-        if self
-            .parts
-            .iter()
-            .filter(|part| part.kind == Kind::Bundle)
-            .count()
-            >= FOLDED_AT
-        {
-            return Some(Fold::Whole);
-        }
+        let bundle: Fold = self.due_bundle(me)?;
+        let bundles = self.parts.iter().filter(|part| part.kind == Kind::Bundle);
+        Some(if bundles.count() >= FOLDED_AT {
+            Fold::Whole
+        } else {
+            bundle
+        })
+    }
+
+    /// A bundle, if the region has enough updates for one.
+    #[must_use]
+    pub fn due_bundle(&self, me: ReplicaId) -> Option<Fold> {
         (self.folded_by(Fold::Bundle(me)).len() >= FOLDED_AT).then_some(Fold::Bundle(me))
     }
 

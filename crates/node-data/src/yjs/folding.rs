@@ -7,8 +7,8 @@ use bytes::Bytes;
 use atoll_api::http::Reason;
 use atoll_core::extent::ENTRY_BYTES_MAX;
 use atoll_core::intent::{Intent, Precondition, Rejection};
-use atoll_core::text::Fold;
-use atoll_core::{Timestamp, view};
+use atoll_core::text::{Change, Fold, Text as StoredText};
+use atoll_core::{Key, ReplicaId, Timestamp, view};
 
 use super::{footprint, updates};
 use crate::{DataError, Text};
@@ -56,9 +56,32 @@ pub fn retry_advice(error: &DataError) -> Option<String> {
 }
 
 async fn attempt(text: &Text, wanted: Option<Fold>) -> Result<u64, DataError> {
-    let node = text.data.node();
     let _turn = text.data.0.folds.acquire().await;
     text.data.catch_up().await?;
+    let prepared = prepare(text, move |stored, me| wanted.or(stored.due(me))).await;
+    match prepared {
+        Ok((changes, bytes)) if !changes.is_empty() => {
+            text.write(changes, None).await?;
+            Ok(bytes)
+        }
+        unchanged => {
+            // Without bundles, a text that is too large for a whole would keep every update as a separate part.
+            if let Ok((changes, _)) = prepare(text, StoredText::due_bundle).await
+                && !changes.is_empty()
+            {
+                text.write(changes, None).await?;
+            }
+            unchanged.map(|(_, bytes)| bytes)
+        }
+    }
+}
+
+/// Returns the changes of the chosen fold, which may be none, and the bytes of the text after them.
+async fn prepare(
+    text: &Text,
+    choose: impl FnOnce(&StoredText, ReplicaId) -> Option<Fold> + Send + 'static,
+) -> Result<(Vec<(Key, Change)>, u64), DataError> {
+    let node = text.data.node();
     let (me, key) = (node.replica(), text.key.clone());
     let kept_from = Timestamp::from_millis(
         node.time()
@@ -68,11 +91,10 @@ async fn attempt(text: &Text, wanted: Option<Fold>) -> Result<u64, DataError> {
     );
     let keeps_deleted = (node.catalog().collections.get(&text.collection))
         .is_some_and(|spec| spec.rules.keeps_deleted_content);
-    let ((changes, bytes), _) = text
+    let (prepared, _) = text
         .read(move |reader| {
             let stored = &reader.text;
-            let Some(fold) = wanted
-                .or(stored.due(me))
+            let Some(fold) = choose(stored, me)
                 .filter(|fold| !stored.folded_by(*fold).is_empty() && !stored.is_deleted())
             else {
                 return Ok((Vec::new(), stored.bytes()));
@@ -97,10 +119,7 @@ async fn attempt(text: &Text, wanted: Option<Fold>) -> Result<u64, DataError> {
             })
         })
         .await?;
-    if !changes.is_empty() {
-        text.write(changes, None).await?;
-    }
-    Ok(bytes)
+    Ok(prepared)
 }
 
 /// The write that removes a deleted text's content and versions. It holds only while the text stays as it is.
