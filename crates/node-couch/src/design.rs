@@ -61,6 +61,16 @@ impl Design {
         read.await?
     }
 
+    /// The revision that [`Design::read`] would return, without loading its body.
+    pub(super) async fn current_rev(database: &Database, id: &str) -> Result<Option<Rev>> {
+        let key = database.name.document(id);
+        let read = database.read(move |reader| {
+            let winner = reader.document(key.clone())?.map(|one| one.winner);
+            Ok(winner.filter(|one| !one.is_deleted).map(|one| one.rev))
+        });
+        Ok(read.await?)
+    }
+
     /// Those that have a word somewhere, in order of their ids.
     pub(super) async fn all_with(database: &Database, word: &'static str) -> Result<Vec<Design>> {
         let data = database.data.clone();

@@ -55,6 +55,11 @@ impl Error {
         Error::new(409, "conflict", "Document update conflict.")
     }
 
+    /// Whether the same request can succeed later.
+    pub(super) fn is_temporary(&self) -> bool {
+        matches!(self.status, 429 | 503 | 507)
+    }
+
     /// Replicators report a document that is forbidden, and go on. Any other error stops them for good.
     pub(super) fn for_replicators(self) -> Error {
         Error::new(403, "forbidden", self.reason)

@@ -264,18 +264,20 @@ pub(super) async fn info(call: Call, name: String) -> Result<Response> {
         .map(|one| call.indexes.known(&call.database, &one))
         .collect();
     let changes = server::totals(&call.database).await?.counts.changes;
-    let mut reached = changes;
+    let (mut reached, mut is_running): (u64, bool) = (changes, false);
     for index in &known {
-        reached = reached.min(match index {
+        let number: u64 = match index {
             Some(index) => index.number().await,
             None => 0,
-        });
+        };
+        reached = reached.min(number);
+        is_running |= number < changes && index.as_ref().is_some_and(|index| !index.is_paused());
     }
     let signature = XxHash3_128::oneshot(design.json["views"].to_string().as_bytes());
     let view_index = json!({
         "language": design.language(), "signature": format!("{signature:032x}"), "update_seq": reached, "purge_seq": 0,
         "updates_pending": {"total": changes - reached}, "compact_running": false, "waiting_commit": false,
-        "updater_running": reached < changes && known.iter().flatten().any(|index| !index.is_paused()),
+        "updater_running": is_running,
     });
     Ok(out::json(
         200,

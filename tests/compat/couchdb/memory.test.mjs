@@ -24,6 +24,15 @@ async function lacksMemory(url, body) {
   assert.match(json.reason, /memory/);
 }
 
+const indexInfo = async (url, design) => (await call("GET", `${url}/_design/${design}/_info`)).view_index;
+const rejections = async () => `${(await ask("GET", `${store.servers.eu}/metrics`)).bytes}`.match(/^atoll_memory_rejections_total.*/gm).sort();
+
+/** Writes a document, and waits until the background tasks have indexed it. */
+async function follows(url, design) {
+  await call("POST", url, {});
+  await until(`${design} has all changes`, async () => (await indexInfo(url, design)).updates_pending.total === 0);
+}
+
 test("queries share the URL's parameters, and all are checked before the first runs", async () => {
   const url = await database("queries", { _id: "_design/app", views: { n: { map } } }, { _id: "a", n: "a" });
   for (const list of ["_all_docs", "_design/app/_view/n"]) {
@@ -109,28 +118,49 @@ test("overlapping fields keep their order, and their copies are reserved", async
   await call("DELETE", url);
 });
 
-test("an index that is too large is not rebuilt in the background, and follows its database again after a successful query", async () => {
-  const url = await database("oversized", { _id: "a", a: ["x".repeat(1e6)] }, { _id: "_design/small", views: { n: { map } } });
+test("an index that is too large is retried in the background only after a query", async (t) => {
+  const large = { _id: "a", a: ["x".repeat(1e6)] };
+  const url = await database("oversized", large, { _id: "_design/small", views: { n: { map } } });
+  t.after(() => call("DELETE", url));
   const fields = many(300, (n) => `a.${"0".repeat(n + 1)}`);
-  const info = async (design) => (await call("GET", `${url}/_design/${design}/_info`)).view_index;
-  const rejections = async () => `${(await ask("GET", `${store.servers.eu}/metrics`)).bytes}`.match(/^atoll_memory_rejections_total.*/gm).sort();
-  async function follows(design) {
-    await call("POST", url, {});
-    await until(`${design} has all changes`, async () => (await info(design)).updates_pending.total === 0);
-  }
+  const find = (options) => ask("POST", `${url}/_find`, { selector: {}, sort: fields, ...options });
+  const remove = async () => call("DELETE", `${url}/a?rev=${(await call("GET", `${url}/a`))._rev}`);
   await call("POST", `${url}/_index`, { index: { fields }, ddoc: "large" });
   await call("GET", `${url}/_design/small/_view/n`);
-  const find = () => ask("POST", `${url}/_find`, { selector: {}, sort: fields });
   await until("the node is too small", async () => (await find()).status === 413);
   const before = await rejections();
   // Each round of the small view is also a round of the large index.
-  for (let round = 0; round < 4; round++) await follows("small");
+  for (let round = 0; round < 4; round++) await follows(url, "small");
   assert.deepEqual(await rejections(), before);
-  assert.equal((await info("large")).updater_running, false);
+  assert.equal((await indexInfo(url, "large")).updater_running, false);
 
-  await call("DELETE", `${url}/a?rev=${(await call("GET", `${url}/a`))._rev}`);
+  await remove();
   assert.equal((await find()).status, 200);
-  await follows("large");
+  await follows(url, "large");
+
+  await call("POST", url, large);
+  await until("the background update fails", async () => !(await indexInfo(url, "large")).updater_running);
+  await remove();
+  assert.equal((await find({ update: false })).status, 200);
+  await follows(url, "large");
+});
+
+test("the indexes of a design document do not parse it again after each write", async (t) => {
+  const url = await database("unchanged");
+  t.after(() => call("DELETE", url));
+  const design = { _rev: "1-a", views: named(4, { map }), data: many(100_000, () => ({ a: 0 })) };
+  await call("PUT", `${url}/_design/app?new_edits=false`, design);
+  for (const view of Object.keys(design.views)) {
+    await until(`${view} is built`, () => call("GET", `${url}/_design/app/_view/${view}`));
+    const { id } = await call("POST", url, { n: view });
+    await until(`${view} follows its database`, async () => (await call("GET", `${url}/_design/app/_view/${view}?stale=ok`)).rows.some((row) => row.id === id));
+  }
+  // Only two parsed copies fit, so tasks that parsed the document after the same write would reject each other.
+  await call("POST", url, { _id: "_design/small", views: { n: { map } } });
+  await call("GET", `${url}/_design/small/_view/n`);
+  const before = await rejections();
+  for (let round = 0; round < 3; round++) await follows(url, "small");
+  assert.deepEqual(await rejections(), before);
 });
 
 test("a batch reserves the parsed elements of a Mixed key", async () => {

@@ -8,26 +8,33 @@ use tokio::time::Instant;
 
 use crate::error::Error;
 
-const PAUSE_MIN: Duration = Duration::from_secs(10);
+pub(super) const PAUSE_MIN: Duration = Duration::from_secs(10);
 const PAUSE_MAX: Duration = Duration::from_mins(10);
 
 /// Consecutive failed updates of one index.
 #[derive(Clone, Copy)]
 pub(super) struct Failure {
-    since: Instant,
+    pause: Duration,
     retry_at: Instant,
     /// The error will probably recur, so a retry is useful only if the index is still in use.
     awaits_query: bool,
 }
 
 impl Failure {
-    /// The pause is as long as the failures have lasted, so it doubles with each retry, but not with a burst of queries.
+    /// The pause doubles with each retry. Queries that fail during the pause do not lengthen it.
     pub(super) fn after(earlier: Option<Failure>, error: &Error, now: Instant) -> Failure {
-        let since: Instant = earlier.map_or(now, |earlier| earlier.since);
+        let (pause, retry_at): (Duration, Instant) = match earlier {
+            Some(earlier) if now < earlier.retry_at => (earlier.pause, earlier.retry_at),
+            _ => {
+                let pause = earlier.map_or(PAUSE_MIN, |earlier| PAUSE_MAX.min(2 * earlier.pause));
+                (pause, now + pause)
+            }
+        };
         Failure {
-            since,
-            retry_at: now + (now - since).clamp(PAUSE_MIN, PAUSE_MAX),
-            awaits_query: !matches!(error.status, 429 | 503 | 507),
+            pause,
+            retry_at,
+            // A function that always exceeds its time or memory gets a temporary error too.
+            awaits_query: !error.is_temporary() || pause == PAUSE_MAX,
         }
     }
 
@@ -49,11 +56,13 @@ mod tests {
     }
 
     #[test]
-    fn the_pause_after_temporary_errors_doubles_up_to_a_limit() {
+    fn the_pause_after_temporary_errors_doubles_until_retries_need_a_query() {
         let (mut now, mut failure) = (Instant::now(), None);
-        for pause_seconds in [10, 10, 20, 40, 80, 160, 320, 600, 600] {
-            let failed = Failure::after(failure, &busy(), now);
+        for pause_seconds in [10, 20, 40, 80, 160, 320, 600, 600] {
+            let mut failed = Failure::after(failure, &busy(), now);
             now += Duration::from_secs(pause_seconds);
+            assert_eq!(failed.allows_retry(now), pause_seconds < 600);
+            failed.record_query();
             assert!(!failed.allows_retry(now - Duration::from_millis(1)));
             assert!(failed.allows_retry(now));
             failure = Some(failed);

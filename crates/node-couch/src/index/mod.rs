@@ -15,7 +15,7 @@ use std::time::Duration;
 use tokio::sync::{OnceCell, oneshot};
 
 use atoll_core::CollectionName;
-use atoll_core::revisions::keys;
+use atoll_core::revisions::{Rev, keys};
 use atoll_node_data::{DataError, Database};
 use atoll_store::engine::Engine;
 
@@ -161,21 +161,28 @@ async fn open(database: &Database) -> Result<Arc<Scratch>> {
     }))
 }
 
-/// Until its database or its definition is gone.
+/// Until its database or its definition is gone, or its design document cannot be read on this node.
 async fn follow(index: &Index) {
     let mut changed = index.database.subscribe();
+    let mut checked: Option<Rev> = None;
     loop {
         tokio::time::sleep(PAUSE).await;
         changed.mark_unchanged();
-        let updated = match is_defined(index).await {
-            Ok(false) => return,
+        let updated = match is_defined(index, &mut checked).await {
             Ok(true) => index.update_in_background().await,
-            Err(error) => Err(error),
+            Err(error) if error.is_temporary() => Err(error),
+            Ok(false) | Err(_) => return,
+        };
+        // No change signals the end of a pause.
+        let wait: Duration = if updated.is_err() || index.has_failed() {
+            failure::PAUSE_MIN
+        } else {
+            LOOKS_EVERY
         };
         // The next query meets any other failure itself.
         if updated.is_err_and(|error| error.name == "not_found")
             || matches!(
-                tokio::time::timeout(LOOKS_EVERY, changed.changed()).await,
+                tokio::time::timeout(wait, changed.changed()).await,
                 Ok(Err(_))
             )
         {
@@ -184,16 +191,22 @@ async fn follow(index: &Index) {
     }
 }
 
+/// Parsing a design document can take much memory, so `checked` keeps the last revision that is known to define the index.
 async fn is_defined(
     Index {
         database,
         definition,
         ..
     }: &Index,
+    checked: &mut Option<Rev>,
 ) -> Result<bool> {
     let Some(id) = &definition.design else {
         return Ok(true);
     };
+    if checked.is_some() && Design::current_rev(database, id).await? == *checked {
+        return Ok(true);
+    }
     let design = Design::read(database, id).await?;
+    checked.clone_from(&design.rev);
     Ok(Definition::of(&design, &definition.name).is_ok_and(|now| now == *definition))
 }

@@ -23,6 +23,7 @@ use crate::shown::{Extras, Opened, PAGE_BYTES};
 use crate::{Result, memory, server};
 
 const PAGE: usize = 200;
+const LOGGED_BYTES_MAX: usize = 200;
 
 pub(crate) struct Index {
     pub(crate) database: Database,
@@ -147,6 +148,10 @@ impl Index {
             .is_some_and(|failure| !failure.allows_retry(Instant::now()))
     }
 
+    pub(super) fn has_failed(&self) -> bool {
+        self.failure().is_some()
+    }
+
     fn failure(&self) -> MutexGuard<'_, Option<Failure>> {
         self.failure.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -172,27 +177,31 @@ impl Index {
                 return Ok(());
             }
             let added = self.add_page(progress, Arc::clone(&turn)).await;
-            self.record_outcome(added.as_ref().err());
+            let reached: Progress = added.inspect_err(|error| self.record_failure(error))?;
+            // One page is not enough: a full disk restarts the build, and then the first pages succeed each time.
+            if is_reached(&reached) {
+                *self.failure() = None;
+            }
             drop(turn);
-            if added? != goal.era {
+            if reached.era != goal.era {
                 goal = self.goal().await?;
             }
         }
     }
 
-    /// Adds the rows of the changes that follow `progress`, and returns their era.
+    /// Adds the rows of the changes that follow `progress`, and returns the new progress.
     async fn add_page(
         &self,
         progress: Progress,
         turn: Arc<OwnedMutexGuard<()>>,
-    ) -> Result<Option<Era>> {
+    ) -> Result<Progress> {
         let Changes {
             reached,
             documents,
             deleted,
         } = self.changes(progress.clone()).await?;
         // `documents` has no reservation until `Definition::rows`, so nothing may wait before that call.
-        let era: Option<Era> = reached.era.clone();
+        let added: Progress = reached.clone();
         let ids = Vec::from_iter(documents.iter().map(|document| document.id.clone()));
         let mut new = BTreeMap::from_iter(deleted.into_iter().map(|id| (id, Vec::new())));
         let (rows, held) = self.definition.rows(&self.database, documents).await?;
@@ -207,12 +216,22 @@ impl Index {
             state.rows.replace(&new).map(|()| state.progress = reached)
         });
         stored.await.map_err(|_| DataError::EndedEarly)??;
-        Ok(era)
+        Ok(added)
     }
 
-    fn record_outcome(&self, error: Option<&Error>) {
+    fn record_failure(&self, error: &Error) {
         let mut failure = self.failure();
-        *failure = error.map(|error| Failure::after(*failure, error, Instant::now()));
+        if failure.is_none() && error.name != "not_found" {
+            tracing::warn!(
+                collection = %self.database.collection,
+                database = ?self.database.name.as_str(),
+                design = ?self.definition.design.as_deref().map(excerpt),
+                view = ?excerpt(&self.definition.name),
+                error = ?excerpt(&error.reason),
+                "index update failed; pausing its background updates"
+            );
+        }
+        *failure = Some(Failure::after(*failure, error, Instant::now()));
     }
 
     async fn goal(&self) -> Result<Progress> {
@@ -314,4 +333,9 @@ impl Changes {
             deleted,
         })
     }
+}
+
+/// Users choose names and error messages of any length.
+fn excerpt(text: &str) -> &str {
+    &text[..text.floor_char_boundary(LOGGED_BYTES_MAX)]
 }
