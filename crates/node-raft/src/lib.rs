@@ -23,6 +23,7 @@
 mod access_replay;
 pub mod append_stream;
 pub mod changing;
+pub mod checkpoint_reader;
 pub mod chunks;
 pub mod clocks;
 mod codec;

@@ -497,7 +497,8 @@ impl RaftNetworkV2<TypeConfig> for Neighbour {
             state_bytes: snapshot.snapshot.size_bytes(),
         };
         let head = message::snapshot_head(&head).map_err(|e| unreadable(&e))?;
-        let chunks = snapshot::stream(head, snapshot.snapshot).map_err(|e| unreadable(&e))?;
+        let chunks = snapshot::stream(head, snapshot.snapshot, self.network.memory.clone())
+            .map_err(|e| unreadable(&e))?;
         let (body, progress) = Progress::of(chunks);
         let path = format!("{PATH}snapshot");
         let (address, headers) = (self.address(), self.envelope.clone());

@@ -6,22 +6,24 @@
 //! the new one has arrived.
 
 use std::io::{self, BufRead, Read};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use axum::body::BodyDataStream;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use futures_util::StreamExt;
 use tokio::sync::mpsc;
 
-use atoll_store::engine::{self, Engine};
+use atoll_store::engine::{self, Engine, HUGE_VALUE_BYTES};
 use atoll_store::transfer::{CHUNK_BYTES, Installer, Sender};
 
+use super::checkpoint_reader::CheckpointReader;
 use super::message::{self, Head};
 use super::spool::{NotReceived, Spool, Spooled};
+use atoll_node_host::memory::{MemoryBudget, Pool};
 use atoll_node_host::surroundings::Work;
 
-/// Pieces under way to the connection.
-const PIECES: usize = 4;
+/// Each has at most [`CHUNK_BYTES`].
+const QUEUED_SLICES: usize = 4;
 /// Chunks say their own length in as many bits.
 const CHUNK_BYTES_MAX: u64 = u32::MAX as u64;
 const LENGTH_BYTES: usize = 4;
@@ -47,43 +49,54 @@ impl SnapshotData {
     }
 }
 
-/// The pieces of a snapshot, made as they are taken, off the threads that serve requests.
+/// The bytes of a snapshot, made as they are taken, off the threads that serve requests.
 pub(super) fn stream(
     head: Bytes,
     data: SnapshotData,
+    memory: MemoryBudget,
 ) -> io::Result<mpsc::Receiver<io::Result<Bytes>>> {
     let SnapshotData::Checkpoint(checkpoint, _, work) = data else {
         return Err(io::Error::other("this snapshot cannot be sent"));
     };
-    let mut sender = Sender::new(checkpoint).map_err(io::Error::other)?;
-    let (pieces, taken) = mpsc::channel(PIECES);
+    let mut reader = CheckpointReader::new(checkpoint, memory.clone(), work);
+    let sender = Sender::new(reader.checkpoint()).map_err(io::Error::other)?;
+    let sender = Arc::new(Mutex::new(sender));
+    let (queue, taken) = mpsc::channel(QUEUED_SLICES);
     tokio::spawn(async move {
-        if pieces.send(Ok(piece(&head))).await.is_err() {
-            return;
-        }
+        let mut next: Option<Bytes> = Some(piece(&head));
         for number in 0.. {
-            let make = move || {
-                let chunk = sender.chunk(number).map_err(io::Error::other);
-                let packed = chunk.and_then(|chunk| chunk.map(|chunk| pack(&chunk)).transpose());
-                (packed, sender)
-            };
-            let made = match work.run(make).await {
-                Ok((made, back)) => {
-                    sender = back;
-                    made.transpose()
-                }
-                Err(_) => return,
-            };
-            let Some(made) = made else { return };
-            let is_last = made.is_err();
-            // Nobody takes them any more when the connection is gone.
-            let taken = pieces.send(made).await;
-            if taken.is_err() || is_last {
+            let Some(made) = next.take() else { return };
+            if !enqueue(&queue, made).await {
                 return;
+            }
+            let (sender, memory) = (Arc::clone(&sender), memory.clone());
+            let make = move || -> io::Result<Option<Bytes>> {
+                let mut sender = sender.lock().unwrap_or_else(PoisonError::into_inner);
+                let chunk: Option<Bytes> = sender.chunk(number).map_err(io::Error::other)?;
+                let packed: Option<Bytes> = chunk.map(|chunk| pack(&chunk)).transpose()?;
+                Ok(packed.map(|packed| {
+                    memory
+                        .charge(Pool::Replication, packed.len())
+                        .attach(packed)
+                }))
+            };
+            match reader.run(make).await.flatten() {
+                Ok(made) => next = made,
+                Err(error) => drop(queue.send(Err(error)).await),
             }
         }
     });
     Ok(taken)
+}
+
+/// Queues a piece in slices, and thus frees it before the next one is made. `false` if the connection is gone.
+async fn enqueue(queue: &mpsc::Sender<io::Result<Bytes>>, piece: Bytes) -> bool {
+    for slice in piece.chunks(CHUNK_BYTES) {
+        if queue.send(Ok(Bytes::copy_from_slice(slice))).await.is_err() {
+            return false;
+        }
+    }
+    true
 }
 
 /// The piece of a chunk.
@@ -146,6 +159,11 @@ pub(super) fn install(spooled: &Spooled, engine: &Arc<dyn Engine>) -> io::Result
     let mut from = spooled.read();
     while let Some(chunk) = unpack_next(&mut from)? {
         installer.push(&chunk).map_err(io::Error::other)?;
+        // A flush holds further copies of a huge record, so it must not overlap the next chunk.
+        if chunk.len() > HUGE_VALUE_BYTES {
+            drop(chunk);
+            engine.flush().map_err(io::Error::other)?;
+        }
     }
     let installed = installer.finish().map_err(io::Error::other)?;
     tracing::info!(pairs = installed.pairs, "snapshot installed");
@@ -187,6 +205,19 @@ mod tests {
             assert!(unpack_next(&mut from).unwrap() == Some(chunk));
         }
         assert_eq!(unpack_next(&mut from).unwrap(), None);
+    }
+
+    #[tokio::test]
+    async fn a_large_piece_is_queued_in_slices_that_do_not_keep_it() {
+        let memory = MemoryBudget::default();
+        let bytes = Vec::from_iter((0..10 * CHUNK_BYTES + 1).map(|n| n.to_le_bytes()[2]));
+        let charge = memory.charge(Pool::Replication, bytes.len());
+        let (queue, mut taken) = mpsc::channel(11);
+        assert!(enqueue(&queue, charge.attach(bytes.clone().into())).await);
+        assert_eq!(memory.reserved_bytes(Pool::Replication), 0);
+        let slices = Vec::from_iter(std::iter::from_fn(|| taken.try_recv().ok()?.ok()));
+        assert!(slices.iter().all(|slice| slice.len() <= CHUNK_BYTES));
+        assert!(slices.concat() == bytes);
     }
 
     #[test]

@@ -169,10 +169,10 @@ pub(super) async fn asked(
         .await?;
     // What was deleted counts until there is a whole.
     let is_full = yjs::check_size(bytes, &update).is_err();
-    let fold = is_full.then_some(text::Fold::Whole).or(due);
-    if fold.is_some() {
+    if is_full || due.is_some() {
         let upload = keep_only_upload(http, memory, update.bytes.len())?;
-        match folding::fold(text, fold).await {
+        // A concurrent request may have done what was due.
+        match folding::fold(text, is_full.then_some(text::Fold::Whole)).await {
             Ok(folded_bytes) => bytes = folded_bytes,
             Err(error) => {
                 if is_full && let Some(advice) = folding::retry_advice(&error) {

@@ -163,6 +163,14 @@ test("the indexes of a design document do not parse it again after each write", 
   assert.deepEqual(await rejections(), before);
 });
 
+test("views that fail for each other's memory catch up one at a time", async (t) => {
+  const url = await database("competing", { _id: "_design/app", views: named(20, { map: "function (doc) { emit(doc._id, doc.a); }" }) });
+  t.after(() => call("DELETE", url));
+  for (let n = 0; n < 20; n++) await call("GET", `${url}/_design/app/_view/n${n}`);
+  await call("POST", url, { a: "x".repeat(5e6) });
+  await until("all views have the document", async () => (await indexInfo(url, "app")).updates_pending.total === 0, 120);
+});
+
 test("a batch reserves the parsed elements of a Mixed key", async () => {
   const put = (count) => ({ operations: [{ collection: "cache", key: "k", put: { list: many(count, () => 0) } }] });
   const { status, json } = await ask("POST", `${store.servers.eu}/v1/batch`, put(1_000_000));

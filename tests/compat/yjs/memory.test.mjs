@@ -25,23 +25,39 @@ test("a node that is too small for an update rejects it before it is logged", as
   assert.equal(await textAt(eu, "large"), "Tea");
 });
 
-test("a text that is too large for a snapshot still has its updates merged", async (t) => {
-  process.env.ATOLL_MEMORY_LIMIT = "160Mi";
-  const store = await processes({ nodes: ["eu"], collections: [{ name: "pads", type: "Text" }] });
-  t.after(() => store.stop());
-  const { eu } = store.servers;
-  const write = (update) => call("POST", `${keyAt(eu, "holes")}/ops`, { update: Buffer.from(update).toString("base64") });
-  const [doc, updates, holes] = [new Y.Doc(), [], 100_000];
-  doc.on("update", (update) => updates.push(update));
+// A snapshot needs 768 bytes for each deleted range.
+function withManyDeletions(doc, updates) {
+  const holes = 100_000;
   doc.getText("quill").insert(0, "x".repeat(2 * holes));
-  // An update without content that deletes every second character. A snapshot needs 768 bytes for each deleted range.
+  // An update without content that deletes every second character.
   const ranges = Array.from({ length: holes }, (_, n) => encoded(2 * n, 1));
   updates.push(Buffer.concat([encoded(0, 1, doc.clientID, holes), ...ranges]));
-  // A snapshot is due after 64 bundles of 64 updates.
-  while (updates.length < 67 * 64) doc.getText("other").insert(0, "y");
-  for (const update of updates) await write(update);
-  const { pieces } = await stored(eu, "holes");
-  assert.ok(pieces > 64 && pieces <= 67 + 64, `${pieces} pieces`);
-  const rejections = await metric(eu, "atoll_memory_rejections_total");
-  assert.ok(rejections > 0 && rejections < 10, `${rejections} rejections`);
-});
+}
+
+// Writing a snapshot needs twice as much memory as building it.
+function withMuchContent(doc) {
+  for (let n = 0; n < 10 * 64; n++) doc.getText("quill").insert(0, "x".repeat(16_000));
+}
+
+for (const [step, fill] of Object.entries({ built: withManyDeletions, written: withMuchContent })) {
+  test(`a text whose snapshot cannot be ${step} still has its updates merged`, async (t) => {
+    process.env.ATOLL_MEMORY_LIMIT = "160Mi";
+    const store = await processes({ nodes: ["eu"], collections: [{ name: "pads", type: "Text" }] });
+    t.after(() => store.stop());
+    const { eu } = store.servers;
+    const write = (update) => until("the update is written", () => call("POST", `${keyAt(eu, "large")}/ops`, { update: Buffer.from(update).toString("base64") }));
+    const [doc, updates] = [new Y.Doc(), []];
+    doc.on("update", (update) => updates.push(update));
+    fill(doc, updates);
+    while (updates.length < 68 * 64) doc.getText("other").insert(0, "y");
+    // A snapshot is due after 64 bundles of 64 updates.
+    for (const update of updates.splice(0, 64 * 64)) await write(update);
+    await Promise.all(Array.from({ length: 16 }, async () => {
+      while (updates.length > 0) await write(updates.shift());
+    }));
+    const { pieces } = await stored(eu, "large");
+    assert.ok(pieces > 64 && pieces <= 68 + 64 + 16, `${pieces} pieces`);
+    const rejections = await metric(eu, "atoll_memory_rejections_total");
+    assert.ok(rejections > 0 && rejections < 16, `${rejections} rejections`);
+  });
+}

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use tokio::sync::{OnceCell, oneshot};
+use tokio::sync::{OnceCell, Semaphore, oneshot};
 
 use atoll_core::CollectionName;
 use atoll_core::revisions::{Rev, keys};
@@ -43,6 +43,8 @@ pub(crate) struct Indexes {
 struct Scratch {
     engine: Arc<dyn Engine>,
     numbers: AtomicU64,
+    /// Background retries take turns, because indexes that failed for each other's memory would fail together again.
+    retry_turn: Semaphore,
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -158,6 +160,7 @@ async fn open(database: &Database) -> Result<Arc<Scratch>> {
     Ok(Arc::new(Scratch {
         engine,
         numbers: AtomicU64::new(0),
+        retry_turn: Semaphore::new(1),
     }))
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, MutexGuard, PoisonError};
 
+use futures_util::future::OptionFuture;
 use tokio::sync::{Mutex, OwnedMutexGuard, RwLock};
 use tokio::time::Instant;
 
@@ -160,48 +161,55 @@ impl Index {
         let may_be_stale: bool = caller == Caller::Query { may_be_stale: true };
         let mut goal = self.goal().await?;
         loop {
-            let is_reached = |progress: &Progress| {
-                let has_all = goal
-                    .since
-                    .positions()
-                    .iter()
-                    .all(|last| progress.since.covers(*last));
-                progress.era == goal.era && (has_all || (may_be_stale && progress.was_complete))
-            };
+            let is_reached = |progress: &Progress| self.ends_update(progress, &goal, may_be_stale);
             if is_reached(&self.state.read().await.progress) {
                 return Ok(());
             }
+            let is_retry: bool =
+                caller == Caller::Background && self.has_failed() && !self.is_paused();
+            let _retry_turn =
+                OptionFuture::from(is_retry.then(|| self.scratch.retry_turn.acquire())).await;
             let turn = Arc::new(Arc::clone(&self.turn).lock_owned().await);
             let progress = self.state.read().await.progress.clone();
             if is_reached(&progress) || (caller == Caller::Background && self.is_paused()) {
                 return Ok(());
             }
             let added = self.add_page(progress, Arc::clone(&turn)).await;
-            let reached: Progress = added.inspect_err(|error| self.record_failure(error))?;
-            // One page is not enough: a full disk restarts the build, and then the first pages succeed each time.
-            if is_reached(&reached) {
-                *self.failure() = None;
-            }
+            let era: Option<Era> = added.inspect_err(|error| self.record_failure(error))?;
             drop(turn);
-            if reached.era != goal.era {
+            if era != goal.era {
                 goal = self.goal().await?;
             }
         }
     }
 
-    /// Adds the rows of the changes that follow `progress`, and returns the new progress.
+    /// Also forgets earlier failures once the index has all changes. One successful page is not enough for that: a full disk restarts the
+    /// build, and its first pages succeed each time.
+    fn ends_update(&self, progress: &Progress, goal: &Progress, may_be_stale: bool) -> bool {
+        if progress.era != goal.era {
+            return false;
+        }
+        let lasts = goal.since.positions();
+        let has_all: bool = lasts.iter().all(|last| progress.since.covers(*last));
+        if has_all {
+            *self.failure() = None;
+        }
+        has_all || (may_be_stale && progress.was_complete)
+    }
+
+    /// Adds the rows of the changes that follow `progress`, and returns their era.
     async fn add_page(
         &self,
         progress: Progress,
         turn: Arc<OwnedMutexGuard<()>>,
-    ) -> Result<Progress> {
+    ) -> Result<Option<Era>> {
         let Changes {
             reached,
             documents,
             deleted,
         } = self.changes(progress.clone()).await?;
         // `documents` has no reservation until `Definition::rows`, so nothing may wait before that call.
-        let added: Progress = reached.clone();
+        let era: Option<Era> = reached.era.clone();
         let ids = Vec::from_iter(documents.iter().map(|document| document.id.clone()));
         let mut new = BTreeMap::from_iter(deleted.into_iter().map(|id| (id, Vec::new())));
         let (rows, held) = self.definition.rows(&self.database, documents).await?;
@@ -216,7 +224,7 @@ impl Index {
             state.rows.replace(&new).map(|()| state.progress = reached)
         });
         stored.await.map_err(|_| DataError::EndedEarly)??;
-        Ok(added)
+        Ok(era)
     }
 
     fn record_failure(&self, error: &Error) {

@@ -7,8 +7,8 @@ use bytes::Bytes;
 use atoll_api::http::Reason;
 use atoll_core::extent::ENTRY_BYTES_MAX;
 use atoll_core::intent::{Intent, Precondition, Rejection};
-use atoll_core::text::{Change, Fold, Text as StoredText};
-use atoll_core::{Key, ReplicaId, Timestamp, view};
+use atoll_core::text::{Fold, Text as StoredText};
+use atoll_core::{ReplicaId, Timestamp, view};
 
 use super::{footprint, updates};
 use crate::{DataError, Text};
@@ -21,7 +21,26 @@ const PURGE_PAUSE: Duration = Duration::from_millis(200);
 ///
 /// A fold that fails changes nothing, and the next one does its work.
 pub async fn fold(text: &Text, wanted: Option<Fold>) -> Result<u64, DataError> {
-    let folded = Box::pin(attempt(text, wanted)).await;
+    let _turn = text.data.0.folds.acquire().await;
+    text.data.catch_up().await?;
+    let folded = logged(text, move |stored, me| wanted.or(stored.due(me))).await;
+    if !folded.as_ref().is_ok_and(|folded| folded.is_written) {
+        // Without bundles, a text that is too large for a whole would keep every update as a separate part.
+        let _ = logged(text, StoredText::due_bundle).await;
+    }
+    folded.map(|folded| folded.text_bytes)
+}
+
+struct Folded {
+    is_written: bool,
+    text_bytes: u64,
+}
+
+async fn logged(
+    text: &Text,
+    choose: impl FnOnce(&StoredText, ReplicaId) -> Option<Fold> + Send + 'static,
+) -> Result<Folded, DataError> {
+    let folded = Box::pin(attempt(text, choose)).await;
     match &folded {
         Err(error @ (DataError::NotMerged | DataError::Storage(_))) => {
             tracing::warn!(%error, collection = %text.collection, "text compaction failed");
@@ -55,32 +74,10 @@ pub fn retry_advice(error: &DataError) -> Option<String> {
     is_temporary.then(|| format!("the update was not written, because the full text could not be compacted ({reason:?}); try again"))
 }
 
-async fn attempt(text: &Text, wanted: Option<Fold>) -> Result<u64, DataError> {
-    let _turn = text.data.0.folds.acquire().await;
-    text.data.catch_up().await?;
-    let prepared = prepare(text, move |stored, me| wanted.or(stored.due(me))).await;
-    match prepared {
-        Ok((changes, bytes)) if !changes.is_empty() => {
-            text.write(changes, None).await?;
-            Ok(bytes)
-        }
-        unchanged => {
-            // Without bundles, a text that is too large for a whole would keep every update as a separate part.
-            if let Ok((changes, _)) = prepare(text, StoredText::due_bundle).await
-                && !changes.is_empty()
-            {
-                text.write(changes, None).await?;
-            }
-            unchanged.map(|(_, bytes)| bytes)
-        }
-    }
-}
-
-/// Returns the changes of the chosen fold, which may be none, and the bytes of the text after them.
-async fn prepare(
+async fn attempt(
     text: &Text,
     choose: impl FnOnce(&StoredText, ReplicaId) -> Option<Fold> + Send + 'static,
-) -> Result<(Vec<(Key, Change)>, u64), DataError> {
+) -> Result<Folded, DataError> {
     let node = text.data.node();
     let (me, key) = (node.replica(), text.key.clone());
     let kept_from = Timestamp::from_millis(
@@ -91,7 +88,7 @@ async fn prepare(
     );
     let keeps_deleted = (node.catalog().collections.get(&text.collection))
         .is_some_and(|spec| spec.rules.keeps_deleted_content);
-    let (prepared, _) = text
+    let ((changes, text_bytes), _) = text
         .read(move |reader| {
             let stored = &reader.text;
             let Some(fold) = choose(stored, me)
@@ -119,7 +116,14 @@ async fn prepare(
             })
         })
         .await?;
-    Ok(prepared)
+    let is_written: bool = !changes.is_empty();
+    if is_written {
+        text.write(changes, None).await?;
+    }
+    Ok(Folded {
+        is_written,
+        text_bytes,
+    })
 }
 
 /// The write that removes a deleted text's content and versions. It holds only while the text stays as it is.

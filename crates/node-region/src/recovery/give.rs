@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::convert::Infallible;
+use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -12,6 +13,9 @@ use futures_util::{Stream, StreamExt as _, stream};
 
 use atoll_core::{Level, MemberState, RegionName, ReplicaId};
 use atoll_node_host::host::Host;
+use atoll_node_host::memory::{MemoryBudget, Pool};
+use atoll_node_raft::checkpoint_reader::CheckpointReader;
+use atoll_node_raft::network::MESSAGE_BYTES_MAX;
 use atoll_store::copy::{self, Question};
 use atoll_store::engine::Read;
 
@@ -78,23 +82,16 @@ impl Streaming {
         server
             .members
             .check_visitor(&self.visitor, OpenTo::AllRegions)?;
-        let (sealed, rest) = server
-            .give_chunk(target, question, self.chunk_bytes)
+        let (frame, rest) = server
+            .give_chunk(target, question, self.chunk_bytes, |sealed| {
+                chunks::frame(&sealed)
+            })
             .await?;
         if let Some(rest) = rest {
             self.questions.push_front(rest);
         }
         self.chunk_bytes = self.chunk_bytes.saturating_mul(2);
-        let framed = server
-            .host
-            .surroundings
-            .work
-            .run(move || chunks::frame(&sealed))
-            .await;
-        framed
-            .flatten()
-            .map(Some)
-            .map_err(|error| NotGiven::Storage(error.to_string()))
+        Ok(Some(frame))
     }
 
     /// A failure after the first chunk only ends the stream. The target's next request gets the error.
@@ -197,7 +194,7 @@ impl StateServer {
                     .path(&region)
                     .piece_bytes()
                     .saturating_mul(16);
-                Ok(self.give_chunk(target, question, bytes_max).await?.0)
+                Ok(self.give_chunk(target, question, bytes_max, Ok).await?.0)
             }
             Wants::Compare(question) => self.comparing.answer(question).await,
             Wants::Look(range) if self.raft.group.leads() => {
@@ -354,12 +351,13 @@ impl StateServer {
         Ok(copy::seal(&head))
     }
 
-    /// Returns a sealed chunk, and the part of the question that remains.
+    /// Returns a chunk that is sealed and then encoded, and the part of the question that remains.
     async fn give_chunk(
         &self,
         target: ReplicaId,
         question: Question,
         bytes_max: usize,
+        encode: fn(Bytes) -> io::Result<Bytes>,
     ) -> Result<(Bytes, Option<Question>), NotGiven> {
         let checkpoint = match self.kept().get_mut(&target) {
             Some(kept) if kept.id == question.at.checkpoint => {
@@ -378,13 +376,32 @@ impl StateServer {
         let bytes_max = usize::try_from(rate / 4)
             .unwrap_or(usize::MAX)
             .min(bytes_max);
-        let read = self.raft.read_aside(move |_| {
-            let chunk = copy::answer(&*checkpoint, question.clone(), bytes_max)?;
-            Ok((copy::seal(&chunk), question.after(&chunk)))
+        let memory: MemoryBudget = self.host.memory.clone();
+        let mut reader =
+            CheckpointReader::new(checkpoint, memory.clone(), self.host.surroundings.work);
+        let checkpoint: Arc<dyn Read> = reader.checkpoint();
+        let reading = reader.run(move || -> io::Result<_> {
+            let chunk = copy::answer(&*checkpoint, question.clone(), bytes_max)
+                .map_err(io::Error::other)?;
+            let (sealed, rest) = (copy::seal(&chunk), question.clone().after(&chunk));
+            drop(chunk);
+            let sealed_bytes: usize = sealed.len();
+            let encoded: Option<Bytes> = (sealed_bytes <= MESSAGE_BYTES_MAX)
+                .then(|| encode(sealed))
+                .transpose()?;
+            let charged =
+                encoded.map(|bytes| memory.charge(Pool::Replication, bytes.len()).attach(bytes));
+            Ok((sealed_bytes, charged, rest))
         });
-        let (chunk, rest) = read.await.map_err(NotGiven::Storage)?;
-        *next_at = began + Duration::from_micros(chunk.len() as u64 * 1_000_000 / rate.max(1));
-        Ok((chunk, rest))
+        let read = Box::pin(reading).await.flatten();
+        let (sealed_bytes, encoded, rest) =
+            read.map_err(|error| NotGiven::Storage(error.to_string()))?;
+        // The rate also limits the retries of a chunk that is too large.
+        *next_at = began + Duration::from_micros(sealed_bytes as u64 * 1_000_000 / rate.max(1));
+        let encoded: Bytes = encoded.ok_or(NotGiven::NotNow(
+            "a record exceeds the limit of 256 MiB for state copies; overwrite or delete the key that has the largest siblings",
+        ))?;
+        Ok((encoded, rest))
     }
 }
 

@@ -2,15 +2,18 @@
 //!
 //! The source streams chunks ahead while earlier ones are committed. After any failure, the copy resumes at the last committed chunk.
 
+use std::ops::Bound;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::future::{OptionFuture, join};
 use futures_util::stream::FuturesOrdered;
+use prost::Message as _;
 
 use atoll_core::{Level, RegionName};
 use atoll_store::Upkeep;
 use atoll_store::copy::{Chunk, Head, Position, Questions};
+use atoll_store::engine::{Bounds, Direction, Family, HUGE_VALUE_BYTES};
 
 use super::Recovery;
 use crate::state_rpc::chunks::Chunks;
@@ -88,6 +91,13 @@ impl Recovery {
                 Ok(chunks) if chunks.is_stream() => {
                     budget_bytes =
                         (2 * budget_bytes).clamp(Questions::BYTES_MIN, REQUEST_BYTES_MAX);
+                    // Preparing questions loads this region's own records while chunks are being committed.
+                    let all: Bounds<'_> = (Bound::Unbounded, Bound::Unbounded);
+                    let huge = self
+                        .raft
+                        .engine
+                        .first_huge(Family::State, all, Direction::Forward);
+                    let next: Option<Position> = next.filter(|_| huge.is_none());
                     let preparing =
                         OptionFuture::from(next.map(|at| self.questions(at, level, budget_bytes)));
                     let (ended, questions) =
@@ -137,8 +147,10 @@ impl Recovery {
         let (mut commits, mut is_open, mut problem) = (FuturesOrdered::new(), true, None);
         // The source learns of a pause only from a new request.
         let was_paused = self.board.is_paused(source);
+        let mut is_last_huge: bool = false;
         loop {
-            let has_room = commits.len() < COMMITS_AT_ONCE;
+            // A node has the memory to commit a huge chunk, but not to receive another one meanwhile.
+            let has_room = commits.len() < if is_last_huge { 1 } else { COMMITS_AT_ONCE };
             tokio::select! {
                 biased;
                 Some(committed) = commits.next() => {
@@ -147,7 +159,10 @@ impl Recovery {
                     is_open &= self.has_passed(&at?) && self.board.is_paused(source) == was_paused;
                 }
                 chunk = chunks.next(self.host.surroundings.work), if is_open && has_room => match chunk {
-                    Ok(Some(chunk)) => commits.push_back(self.commit(chunk)),
+                    Ok(Some(chunk)) => {
+                        is_last_huge = chunk.encoded_len() > HUGE_VALUE_BYTES;
+                        commits.push_back(self.commit(chunk));
+                    }
                     Ok(None) => is_open = false,
                     Err(error) => (is_open, problem) = (false, Some(error.to_string())),
                 },

@@ -13,6 +13,7 @@ use atoll_client::{Transfer, progress};
 use atoll_node_host::surroundings::Work;
 use atoll_node_raft::network::MESSAGE_BYTES_MAX;
 use atoll_store::copy::{self, Chunk};
+use atoll_store::engine::HUGE_VALUE_BYTES;
 
 use super::ANSWER_WITHIN;
 
@@ -47,6 +48,10 @@ impl Chunks {
             if self.is_stream()
                 && let Some(frame) = self.codec.decode(&mut self.received)?
             {
+                if frame.len() > HUGE_VALUE_BYTES {
+                    // The rest would keep the frame's buffer.
+                    self.received = BytesMut::from(&self.received[..]);
+                }
                 return work
                     .run_here(|| unseal(&decompress(&frame).map_err(corrupt)?))
                     .map(Some);

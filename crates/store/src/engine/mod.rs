@@ -16,6 +16,7 @@ mod budget;
 mod cache;
 #[cfg(test)]
 mod conformance;
+mod gated;
 mod huge;
 mod memory;
 mod rocks;
@@ -35,6 +36,7 @@ pub use self::{
     batch::{Batch, Change},
     budget::Budgeted,
     cache::cached,
+    gated::Gated,
     huge::{Bounds, HugeRecord, scan_in_steps},
     memory::MemoryEngine,
     rocks::{Memory, RocksEngine, Settings},
@@ -63,6 +65,7 @@ pub trait Read: Send + Sync {
     }
 
     /// The first huge record that a scan would reach, without loading it. Also in a snapshot, the result is that of the latest state.
+    /// A checkpoint keeps the sizes of its own records.
     ///
     /// The two logs are excluded, and so are records that were written before the last start, unless the data had level 10 at that start.
     fn first_huge(

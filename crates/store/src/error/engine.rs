@@ -7,7 +7,7 @@ use thiserror::Error;
 /// A read or a write failed.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum EngineError {
-    /// Ends an attempt of [`crate::engine::Budgeted`], whose caller never sees it.
+    /// Ends an attempt of [`crate::engine::Budgeted`] or [`crate::engine::Gated`], whose caller never sees it.
     #[error("the read exceeded its budget")]
     OverBudget,
     /// The disk holds something else than was written.

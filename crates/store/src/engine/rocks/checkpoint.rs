@@ -16,8 +16,10 @@ use std::{
 use bytes::Bytes;
 use rocksdb::ReadOptions;
 
+use super::sizes::Sizes;
 use super::{
-    Database, Direction, EngineError, Family, Read, Settings, Visit, engine_error, options, wal,
+    Bounds, Database, Direction, EngineError, Family, HugeRecord, Read, Settings, Visit,
+    engine_error, options, wal,
 };
 
 /// Name of the directory that holds an engine's checkpoints.
@@ -34,6 +36,7 @@ pub(super) struct Checkpoint {
     // Closed before its directory is removed: fields are dropped in this order.
     database: Database,
     default_read: ReadOptions,
+    sizes: Sizes,
     _directory: Directory,
 }
 
@@ -61,6 +64,7 @@ pub(super) fn take(
         fs::remove_file(&file).map_err(|error| failed("remove", &file, &error))?;
     }
     Ok(Checkpoint {
+        sizes: Sizes::stored_in(&database),
         database,
         default_read: options::uncached(),
         _directory: copy,
@@ -135,6 +139,15 @@ impl Drop for Directory {
 }
 
 impl Read for Checkpoint {
+    fn first_huge(
+        &self,
+        family: Family,
+        bounds: Bounds<'_>,
+        direction: Direction,
+    ) -> Option<HugeRecord> {
+        self.sizes.first(family, bounds, direction)
+    }
+
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         if family == Family::Raft {
             return Ok(None);

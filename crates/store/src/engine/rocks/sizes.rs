@@ -37,6 +37,13 @@ pub(super) struct Sizes {
 pub(super) struct Updates(ByKey<Option<usize>>);
 
 impl Sizes {
+    /// For the checkpoint of an open engine, whose rows are current.
+    pub(super) fn stored_in(database: &Database) -> Sizes {
+        let sizes = Sizes::default();
+        sizes.apply(read_rows(database));
+        sizes
+    }
+
     fn known(&self) -> RwLockReadGuard<'_, ByKey<usize>> {
         self.known.read().unwrap_or_else(PoisonError::into_inner)
     }
