@@ -46,6 +46,7 @@ def main() -> None:
         wait_for_replication(nodes)
         region = [node for node in nodes if node.region == nodes[0].region]
         rebuild("snapshot", region[-1:], nodes)
+        assert "snapshot installed" in region[-1].config.with_suffix(".log").read_text()
         for node in region:
             node.config.write_text(json.dumps(json.loads(node.config.read_text()) | {"join": True}))
         rebuild("state copy", region, nodes)

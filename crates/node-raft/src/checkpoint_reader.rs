@@ -8,12 +8,14 @@ use atoll_node_host::memory::{MemoryBudget, Pool, Reservation};
 use atoll_node_host::surroundings::Work;
 use atoll_store::engine::{Gated, Read};
 
+/// An idle node, with its caches and write buffers.
+pub const IDLE_BYTES: usize = 96 << 20;
 /// A record exists as loaded, as encoded, and as compressed or as the record that follows it.
 const COPIES: usize = 3;
 /// The holder of the turn can be a write that needs the receiver of this checkpoint for its quorum.
 const TURN_WITHIN: Duration = Duration::from_secs(30);
 
-/// Serves one read at a time, on the region's leader.
+/// Serves one read at a time.
 pub struct CheckpointReader {
     gated: Arc<Gated>,
     memory: MemoryBudget,
@@ -34,33 +36,44 @@ impl CheckpointReader {
         Arc::clone(&self.gated) as Arc<dyn Read>
     }
 
-    /// Runs `read` on a blocking thread, and repeats it with more memory whenever it fails at a huge record.
+    /// Runs `read` on a blocking thread. Whenever it fails at a huge record, repeats it in a turn with the given number of bytes.
     ///
-    /// The turn ends with `read`, which must therefore charge a large result to the budget itself.
+    /// The turn ends with `read`, which must therefore charge a large result to the budget itself. Cancel-safe.
     ///
     /// # Errors
-    /// If the thread ends early.
-    pub async fn run<T: Send + 'static>(
+    /// If the node is too small for a record, or the thread ends early.
+    pub async fn run<T: Send + 'static, Turn: Future<Output: Send + 'static>>(
         &mut self,
+        turn_of: impl Fn(usize) -> Turn,
         read: impl Fn() -> T + Send + Sync + 'static,
     ) -> io::Result<T> {
-        let (read, mut turn) = (Arc::new(read), None::<Reservation>);
-        let is_limited: bool = self.memory.plan().limit_bytes.is_some();
-        self.gated.permit(if is_limited { 0 } else { usize::MAX });
+        let read = Arc::new(read);
+        let limit_bytes: Option<usize> = self.memory.plan().limit_bytes;
+        self.gated.permit(limit_bytes.map_or(usize::MAX, |_| 0));
+        let mut turn: Option<Result<Turn::Output, Reservation>> = None;
         loop {
             let attempt = Arc::clone(&read);
             let attempting = self.work.run(move || {
-                let _turn: Option<Reservation> = turn;
+                let _turn = turn;
                 attempt()
             });
             let result: T = attempting.await?;
-            let Some(record_bytes) = self.gated.wanted_bytes() else {
+            let Some((record_bytes, limit_bytes)) = self.gated.wanted_bytes().zip(limit_bytes)
+            else {
                 return Ok(result);
             };
             let bytes: usize = COPIES * record_bytes;
-            let reserving = Box::pin(self.memory.reserve_replicated(bytes));
-            let reserved = tokio::time::timeout(TURN_WITHIN, reserving).await;
-            turn = Some(reserved.unwrap_or_else(|_| self.memory.charge(Pool::Replication, bytes)));
+            if IDLE_BYTES + bytes > limit_bytes {
+                let error: String = format!(
+                    "the node cannot send a record of {} MiB: raise its memory limit to at least {} MiB",
+                    record_bytes >> 20,
+                    (IDLE_BYTES + bytes).div_ceil(1 << 20),
+                );
+                tracing::warn!("{error}");
+                return Err(io::Error::other(error));
+            }
+            let granted = tokio::time::timeout(TURN_WITHIN, Box::pin(turn_of(bytes))).await;
+            turn = Some(granted.map_err(|_| self.memory.charge(Pool::Replication, bytes)));
             self.gated.permit(record_bytes);
         }
     }
@@ -80,7 +93,10 @@ mod tests {
     use super::*;
 
     /// The memory that is reserved while each of the first `count` records is loaded.
-    async fn reserved_at_loads(reader: &mut CheckpointReader, count: usize) -> Vec<usize> {
+    async fn reserved_at_loads(
+        reader: &mut CheckpointReader,
+        count: usize,
+    ) -> io::Result<Vec<usize>> {
         let (checkpoint, memory) = (reader.checkpoint(), reader.memory.clone());
         let read = move || -> Result<Vec<usize>, EngineError> {
             let mut reserved = Vec::new();
@@ -101,7 +117,9 @@ mod tests {
             checkpoint.scan_uncached(Family::State, all, all, &mut visit)?;
             Ok(reserved)
         };
-        reader.run(read).await.unwrap().unwrap()
+        let memory = reader.memory.clone();
+        let turn_of = |bytes| memory.reserve_replicated(bytes);
+        Ok(reader.run(turn_of, read).await?.unwrap())
     }
 
     #[tokio::test(start_paused = true)]
@@ -122,14 +140,25 @@ mod tests {
         batch.delete(Family::State, b"b");
         engine.commit(&batch).unwrap();
 
-        assert_eq!(reserved_at_loads(&mut reader, 3).await, [6 * BYTES; 3]);
-        assert_eq!(reserved_at_loads(&mut reader, 2).await, [3 * BYTES; 2]);
-        assert_eq!(reserved_at_loads(&mut reader, 1).await, [0]);
+        assert_eq!(
+            reserved_at_loads(&mut reader, 3).await.unwrap(),
+            [6 * BYTES; 3]
+        );
+        assert_eq!(
+            reserved_at_loads(&mut reader, 2).await.unwrap(),
+            [3 * BYTES; 2]
+        );
+        assert_eq!(reserved_at_loads(&mut reader, 1).await.unwrap(), [0]);
 
         let _stuck_write = memory.reserve_replicated(100 << 20).await;
         let began = tokio::time::Instant::now();
-        let reserved = reserved_at_loads(&mut reader, 2).await;
+        let reserved = reserved_at_loads(&mut reader, 2).await.unwrap();
         assert_eq!(reserved, [(100 << 20) + 3 * BYTES; 2]);
         assert!(began.elapsed() >= TURN_WITHIN);
+
+        let small = MemoryBudget::new(Plan::new(None, Some(160 << 20)));
+        let mut reader = CheckpointReader::new(engine.checkpoint().unwrap(), small, Work::Threads);
+        let error = reserved_at_loads(&mut reader, 2).await.unwrap_err();
+        assert!(error.to_string().ends_with("at least 193 MiB"), "{error}");
     }
 }

@@ -69,6 +69,7 @@ pub(super) fn stream(
             if !enqueue(&queue, made).await {
                 return;
             }
+            let turn_of = |bytes: usize| memory.reserve_replicated(bytes);
             let (sender, memory) = (Arc::clone(&sender), memory.clone());
             let make = move || -> io::Result<Option<Bytes>> {
                 let mut sender = sender.lock().unwrap_or_else(PoisonError::into_inner);
@@ -80,7 +81,12 @@ pub(super) fn stream(
                         .attach(packed)
                 }))
             };
-            match reader.run(make).await.flatten() {
+            let made = tokio::select! {
+                biased;
+                () = queue.closed() => return,
+                made = reader.run(turn_of, make) => made,
+            };
+            match made.flatten() {
                 Ok(made) => next = made,
                 Err(error) => drop(queue.send(Err(error)).await),
             }

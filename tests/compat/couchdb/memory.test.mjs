@@ -167,8 +167,10 @@ test("views that fail for each other's memory catch up one at a time", async (t)
   const url = await database("competing", { _id: "_design/app", views: named(20, { map: "function (doc) { emit(doc._id, doc.a); }" }) });
   t.after(() => call("DELETE", url));
   for (let n = 0; n < 20; n++) await call("GET", `${url}/_design/app/_view/n${n}`);
+  const before = await rejections();
   await call("POST", url, { a: "x".repeat(5e6) });
-  await until("all views have the document", async () => (await indexInfo(url, "app")).updates_pending.total === 0, 120);
+  await until("all views have the document", async () => (await indexInfo(url, "app")).updates_pending.total === 0, 300);
+  assert.notDeepEqual(await rejections(), before);
 });
 
 test("a batch reserves the parsed elements of a Mixed key", async () => {

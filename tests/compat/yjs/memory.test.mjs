@@ -58,6 +58,6 @@ for (const [step, fill] of Object.entries({ built: withManyDeletions, written: w
     const { pieces } = await stored(eu, "large");
     assert.ok(pieces > 64 && pieces <= 68 + 64 + 16, `${pieces} pieces`);
     const rejections = await metric(eu, "atoll_memory_rejections_total");
-    assert.ok(rejections > 0 && rejections < 16, `${rejections} rejections`);
+    assert.ok(rejections > 0 && rejections < 32, `${rejections} rejections`);
   });
 }

@@ -161,8 +161,16 @@ impl Index {
         let may_be_stale: bool = caller == Caller::Query { may_be_stale: true };
         let mut goal = self.goal().await?;
         loop {
-            let is_reached = |progress: &Progress| self.ends_update(progress, &goal, may_be_stale);
-            if is_reached(&self.state.read().await.progress) {
+            let is_reached = |progress: &Progress| {
+                progress.covers(&goal)
+                    || (may_be_stale && progress.was_complete && progress.era == goal.era)
+            };
+            let progress: Progress = self.state.read().await.progress.clone();
+            // One successful page is not enough: a full disk restarts the build, and its first pages succeed each time.
+            if progress.covers(&goal) {
+                *self.failure() = None;
+            }
+            if is_reached(&progress) {
                 return Ok(());
             }
             let is_retry: bool =
@@ -181,20 +189,6 @@ impl Index {
                 goal = self.goal().await?;
             }
         }
-    }
-
-    /// Also forgets earlier failures once the index has all changes. One successful page is not enough for that: a full disk restarts the
-    /// build, and its first pages succeed each time.
-    fn ends_update(&self, progress: &Progress, goal: &Progress, may_be_stale: bool) -> bool {
-        if progress.era != goal.era {
-            return false;
-        }
-        let lasts = goal.since.positions();
-        let has_all: bool = lasts.iter().all(|last| progress.since.covers(*last));
-        if has_all {
-            *self.failure() = None;
-        }
-        has_all || (may_be_stale && progress.was_complete)
     }
 
     /// Adds the rows of the changes that follow `progress`, and returns their era.
@@ -285,6 +279,13 @@ impl Index {
             Ok(Changes::read(reader, from, &extras, includes_designs)?)
         });
         Ok(read.await?)
+    }
+}
+
+impl Progress {
+    fn covers(&self, goal: &Progress) -> bool {
+        let lasts = goal.since.positions();
+        self.era == goal.era && lasts.iter().all(|last| self.since.covers(*last))
     }
 }
 

@@ -22,11 +22,15 @@ const PURGE_PAUSE: Duration = Duration::from_millis(200);
 /// A fold that fails changes nothing, and the next one does its work.
 pub async fn fold(text: &Text, wanted: Option<Fold>) -> Result<u64, DataError> {
     let _turn = text.data.0.folds.acquire().await;
-    text.data.catch_up().await?;
-    let folded = logged(text, move |stored, me| wanted.or(stored.due(me))).await;
+    let log = |error: &DataError| log_failure(text, error);
+    text.data.catch_up().await.inspect_err(log)?;
+    let chosen = attempt(text, move |stored, me| wanted.or(stored.due(me)));
+    let folded = Box::pin(chosen).await.inspect_err(log);
     if !folded.as_ref().is_ok_and(|folded| folded.is_written) {
         // Without bundles, a text that is too large for a whole would keep every update as a separate part.
-        let _ = logged(text, StoredText::due_bundle).await;
+        if let Err(error) = Box::pin(attempt(text, StoredText::due_bundle)).await {
+            log(&error);
+        }
     }
     folded.map(|folded| folded.text_bytes)
 }
@@ -36,21 +40,12 @@ struct Folded {
     text_bytes: u64,
 }
 
-async fn logged(
-    text: &Text,
-    choose: impl FnOnce(&StoredText, ReplicaId) -> Option<Fold> + Send + 'static,
-) -> Result<Folded, DataError> {
-    let folded = Box::pin(attempt(text, choose)).await;
-    match &folded {
-        Err(error @ (DataError::NotMerged | DataError::Storage(_))) => {
-            tracing::warn!(%error, collection = %text.collection, "text compaction failed");
-        }
-        Err(error) => {
-            tracing::debug!(%error, collection = %text.collection, "text compaction failed");
-        }
-        Ok(_) => {}
+fn log_failure(text: &Text, error: &DataError) {
+    if matches!(error, DataError::NotMerged | DataError::Storage(_)) {
+        tracing::warn!(%error, collection = %text.collection, "text compaction failed");
+    } else {
+        tracing::debug!(%error, collection = %text.collection, "text compaction failed");
     }
-    folded
 }
 
 /// What to tell a client whose update did not fit, if a later [`fold`] can succeed where this one failed.

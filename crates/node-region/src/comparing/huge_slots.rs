@@ -5,14 +5,13 @@ use std::ops::Bound;
 use bytes::Bytes;
 
 use atoll_node_host::memory::{Pool, Reservation};
+use atoll_node_raft::checkpoint_reader::IDLE_BYTES;
 use atoll_node_raft::reading_turn::ReadingTurn;
 use atoll_store::engine::{Direction, Family, HugeRecord};
 
 use super::Comparing;
 use crate::state_rpc::comparing::Range;
 
-/// An idle node, with its caches and write buffers.
-const IDLE_BYTES: usize = 96 << 20;
 /// A node keeps its own copy while it waits for a peer, and meanwhile loads the slot for another peer.
 const COPIES: usize = 3;
 /// Peers recognize the error by this text.

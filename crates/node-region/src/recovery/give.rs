@@ -10,10 +10,11 @@ use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
+use prost::Message as _;
 
 use atoll_core::{Level, MemberState, RegionName, ReplicaId};
 use atoll_node_host::host::Host;
-use atoll_node_host::memory::{MemoryBudget, Pool};
+use atoll_node_host::memory::{MemoryBudget, Pool, Reservation};
 use atoll_node_raft::checkpoint_reader::CheckpointReader;
 use atoll_node_raft::network::MESSAGE_BYTES_MAX;
 use atoll_store::copy::{self, Question};
@@ -34,6 +35,11 @@ const KEPT_FOR: Duration = Duration::from_secs(300);
 
 /// Chunks of a stream double in size from here, so that a slow and unstable link still completes some.
 const FIRST_CHUNK_BYTES: usize = 64 << 10;
+
+/// A chunk that is too large fails only after its load, and its target asks again at once.
+const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(10);
+/// What [`copy::seal`] adds.
+const DIGEST_BYTES: usize = 16;
 
 /// For members to be heard, and to take what a region had when it was asked.
 const FOLLOWED_WITHIN: Duration = Duration::from_secs(10);
@@ -380,27 +386,30 @@ impl StateServer {
         let mut reader =
             CheckpointReader::new(checkpoint, memory.clone(), self.host.surroundings.work);
         let checkpoint: Arc<dyn Read> = reader.checkpoint();
-        let reading = reader.run(move || -> io::Result<_> {
+        // A former leader continues to serve its checkpoints.
+        let turn_of = |bytes: usize| self.raft.group.turn_of(bytes);
+        let reading = reader.run(turn_of, move || -> io::Result<_> {
             let chunk = copy::answer(&*checkpoint, question.clone(), bytes_max)
                 .map_err(io::Error::other)?;
+            if chunk.encoded_len() + DIGEST_BYTES > MESSAGE_BYTES_MAX {
+                return Ok(None);
+            }
             let (sealed, rest) = (copy::seal(&chunk), question.clone().after(&chunk));
             drop(chunk);
             let sealed_bytes: usize = sealed.len();
-            let encoded: Option<Bytes> = (sealed_bytes <= MESSAGE_BYTES_MAX)
-                .then(|| encode(sealed))
-                .transpose()?;
-            let charged =
-                encoded.map(|bytes| memory.charge(Pool::Replication, bytes.len()).attach(bytes));
-            Ok((sealed_bytes, charged, rest))
+            let encoded: Bytes = encode(sealed)?;
+            let charge: Reservation = memory.charge(Pool::Replication, encoded.len());
+            Ok(Some((sealed_bytes, charge.attach(encoded), rest)))
         });
         let read = Box::pin(reading).await.flatten();
-        let (sealed_bytes, encoded, rest) =
-            read.map_err(|error| NotGiven::Storage(error.to_string()))?;
-        // The rate also limits the retries of a chunk that is too large.
-        *next_at = began + Duration::from_micros(sealed_bytes as u64 * 1_000_000 / rate.max(1));
-        let encoded: Bytes = encoded.ok_or(NotGiven::NotNow(
+        let read = read.map_err(|error| NotGiven::Storage(error.to_string()))?;
+        if read.is_none() {
+            *next_at = self.host.clock.elapsed() + PAUSE_AFTER_FAILURE;
+        }
+        let (sealed_bytes, encoded, rest) = read.ok_or(NotGiven::NotNow(
             "a record exceeds the limit of 256 MiB for state copies; overwrite or delete the key that has the largest siblings",
         ))?;
+        *next_at = began + Duration::from_micros(sealed_bytes as u64 * 1_000_000 / rate.max(1));
         Ok((encoded, rest))
     }
 }

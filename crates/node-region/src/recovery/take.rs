@@ -92,12 +92,7 @@ impl Recovery {
                     budget_bytes =
                         (2 * budget_bytes).clamp(Questions::BYTES_MIN, REQUEST_BYTES_MAX);
                     // Preparing questions loads this region's own records while chunks are being committed.
-                    let all: Bounds<'_> = (Bound::Unbounded, Bound::Unbounded);
-                    let huge = self
-                        .raft
-                        .engine
-                        .first_huge(Family::State, all, Direction::Forward);
-                    let next: Option<Position> = next.filter(|_| huge.is_none());
+                    let next: Option<Position> = next.filter(|_| !self.has_huge_record());
                     let preparing =
                         OptionFuture::from(next.map(|at| self.questions(at, level, budget_bytes)));
                     let (ended, questions) =
@@ -175,6 +170,12 @@ impl Recovery {
         let at = chunk.position().clone();
         self.raft.step(Upkeep::Take(chunk)).await?;
         Ok(at)
+    }
+
+    fn has_huge_record(&self) -> bool {
+        let all: Bounds<'_> = (Bound::Unbounded, Bound::Unbounded);
+        let first = |family: Family| self.raft.engine.first_huge(family, all, Direction::Forward);
+        Family::ALL.into_iter().find_map(first).is_some()
     }
 
     fn has_passed(&self, at: &Position) -> bool {
