@@ -15,7 +15,7 @@ const COPIES: usize = 3;
 /// The holder of the turn can be a write that needs the receiver of this checkpoint for its quorum.
 const TURN_WITHIN: Duration = Duration::from_secs(30);
 
-/// Serves one read at a time.
+/// Serves one read at a time. A live engine can stand in for the checkpoint if the records to read do not change.
 pub struct CheckpointReader {
     gated: Arc<Gated>,
     memory: MemoryBudget,
@@ -38,19 +38,20 @@ impl CheckpointReader {
 
     /// Runs `read` on a blocking thread. Whenever it fails at a huge record, repeats it in a turn with the given number of bytes.
     ///
+    /// If `turn_of` returns `None` or takes too long, the bytes are charged without a turn.
     /// The turn ends with `read`, which must therefore charge a large result to the budget itself. Cancel-safe.
     ///
     /// # Errors
     /// If the node is too small for a record, or the thread ends early.
-    pub async fn run<T: Send + 'static, Turn: Future<Output: Send + 'static>>(
+    pub async fn run<T: Send + 'static, Turn: Send + 'static, F: Future<Output = Option<Turn>>>(
         &mut self,
-        turn_of: impl Fn(usize) -> Turn,
+        turn_of: impl Fn(usize) -> F,
         read: impl Fn() -> T + Send + Sync + 'static,
     ) -> io::Result<T> {
         let read = Arc::new(read);
         let limit_bytes: Option<usize> = self.memory.plan().limit_bytes;
         self.gated.permit(limit_bytes.map_or(usize::MAX, |_| 0));
-        let mut turn: Option<Result<Turn::Output, Reservation>> = None;
+        let mut turn: Option<Result<Turn, Reservation>> = None;
         loop {
             let attempt = Arc::clone(&read);
             let attempting = self.work.run(move || {
@@ -65,7 +66,7 @@ impl CheckpointReader {
             let bytes: usize = COPIES * record_bytes;
             if IDLE_BYTES + bytes > limit_bytes {
                 let error: String = format!(
-                    "the node cannot send a record of {} MiB: raise its memory limit to at least {} MiB",
+                    "the node cannot load a record of {} MiB: raise its memory limit to at least {} MiB",
                     record_bytes >> 20,
                     (IDLE_BYTES + bytes).div_ceil(1 << 20),
                 );
@@ -73,7 +74,8 @@ impl CheckpointReader {
                 return Err(io::Error::other(error));
             }
             let granted = tokio::time::timeout(TURN_WITHIN, Box::pin(turn_of(bytes))).await;
-            turn = Some(granted.map_err(|_| self.memory.charge(Pool::Replication, bytes)));
+            let granted: Option<Turn> = granted.ok().flatten();
+            turn = Some(granted.ok_or_else(|| self.memory.charge(Pool::Replication, bytes)));
             self.gated.permit(record_bytes);
         }
     }
@@ -84,6 +86,8 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
     use std::ops::{Bound, ControlFlow};
+
+    use futures_util::FutureExt as _;
 
     use atoll_node_host::memory::Plan;
     use atoll_store::engine::{
@@ -118,7 +122,7 @@ mod tests {
             Ok(reserved)
         };
         let memory = reader.memory.clone();
-        let turn_of = |bytes| memory.reserve_replicated(bytes);
+        let turn_of = |bytes| memory.reserve_replicated(bytes).map(Some);
         Ok(reader.run(turn_of, read).await?.unwrap())
     }
 
@@ -149,6 +153,15 @@ mod tests {
             [3 * BYTES; 2]
         );
         assert_eq!(reserved_at_loads(&mut reader, 1).await.unwrap(), [0]);
+
+        let (checkpoint, budget) = (reader.checkpoint(), memory.clone());
+        let load = move || {
+            let loaded = checkpoint.get(Family::State, b"b");
+            loaded.map(|_| budget.reserved_bytes(Pool::Replication))
+        };
+        let disk_is_full = |_| std::future::ready(None::<()>);
+        let reserved = reader.run(disk_is_full, load).await.unwrap();
+        assert_eq!(reserved.unwrap(), 3 * BYTES);
 
         let _stuck_write = memory.reserve_replicated(100 << 20).await;
         let began = tokio::time::Instant::now();

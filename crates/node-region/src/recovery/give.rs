@@ -416,16 +416,17 @@ impl StateServer {
 
 #[cfg(test)]
 mod tests {
+    use atoll_store::copy::Position;
+    use atoll_store::engine::{Batch, Engine as _, Family, MemoryEngine};
+
     use super::*;
     use crate::fixture::{Fixture, ME, PEER};
 
-    #[tokio::test]
-    async fn only_members_of_the_same_store_may_report_suspect_slots() {
-        let eu = Fixture::new().await;
+    fn server_of(eu: &Fixture) -> Arc<StateServer> {
         let (host, raft, members) = (&eu.host, &eu.raft, &eu.members);
         let others = OtherStores::new(&eu.host, raft, &eu.board, members);
         let comparing = Comparing::new(host, raft, &eu.board, members, &eu.rollback);
-        let server = StateServer::new(
+        StateServer::new(
             host,
             raft,
             &eu.peers,
@@ -433,7 +434,34 @@ mod tests {
             &eu.rollback,
             &others,
             &comparing,
-        );
+        )
+    }
+
+    #[tokio::test]
+    async fn a_record_above_the_message_limit_fails_with_a_remedy_and_a_pause() {
+        let (eu, source) = (Fixture::new().await, MemoryEngine::new());
+        let question = copy::ask(&source, Position::default()).unwrap();
+        let mut batch = Batch::new();
+        batch.put(Family::State, b"huge", &vec![0; MESSAGE_BYTES_MAX]);
+        source.commit_owned(batch).unwrap();
+        let kept = Kept {
+            id: question.at.checkpoint,
+            read: Arc::new(source),
+            asked_at: Duration::ZERO,
+            lease: Arc::default(),
+        };
+        let (server, began) = (server_of(&eu), eu.host.clock.elapsed());
+        server.kept().insert(PEER, kept);
+        let given = Box::pin(server.give_chunk(PEER, question, usize::MAX, Ok)).await;
+        let error = given.err().unwrap().to_string();
+        assert!(error.contains("overwrite or delete the key"), "{error}");
+        assert!(*server.next_at.lock().await >= began + PAUSE_AFTER_FAILURE);
+    }
+
+    #[tokio::test]
+    async fn only_members_of_the_same_store_may_report_suspect_slots() {
+        let eu = Fixture::new().await;
+        let server = server_of(&eu);
         for (store, replica, is_served) in [(1, ME, true), (2, ME, false), (1, PEER, false)] {
             let request = copy::seal(&Request {
                 store,

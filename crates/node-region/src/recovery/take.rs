@@ -3,6 +3,7 @@
 //! The source streams chunks ahead while earlier ones are committed. After any failure, the copy resumes at the last committed chunk.
 
 use std::ops::Bound;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
@@ -11,11 +12,14 @@ use futures_util::stream::FuturesOrdered;
 use prost::Message as _;
 
 use atoll_core::{Level, RegionName};
+use atoll_node_host::host::Host;
+use atoll_node_raft::checkpoint_reader::CheckpointReader;
 use atoll_store::Upkeep;
 use atoll_store::copy::{Chunk, Head, Position, Questions};
-use atoll_store::engine::{Bounds, Direction, Family, HUGE_VALUE_BYTES};
+use atoll_store::engine::{Bounds, Direction, Family, HUGE_VALUE_BYTES, Read};
 
 use super::Recovery;
+use crate::raft_node::RaftNode;
 use crate::state_rpc::chunks::Chunks;
 use crate::state_rpc::{Peer, Wants};
 
@@ -83,9 +87,12 @@ impl Recovery {
                 return Ok(true);
             };
             let level = level_of(head)?;
+            let questions = |at: Position, budget_bytes: usize| {
+                read_questions(&self.host, &self.raft, at, level, budget_bytes)
+            };
             let Questions { first, more, next } = match prepared.take() {
                 Some(questions) if questions.first.at == *at => questions,
-                Some(_) | None => self.questions(at.clone(), level, budget_bytes).await?,
+                Some(_) | None => Box::pin(questions(at.clone(), budget_bytes)).await?,
             };
             let problem = match source.chunks(&self.raft, &self.board, first, more).await {
                 Ok(chunks) if chunks.is_stream() => {
@@ -94,10 +101,10 @@ impl Recovery {
                     // Preparing questions loads this region's own records while chunks are being committed.
                     let next: Option<Position> = next.filter(|_| !self.has_huge_record());
                     let preparing =
-                        OptionFuture::from(next.map(|at| self.questions(at, level, budget_bytes)));
-                    let (ended, questions) =
+                        OptionFuture::from(next.map(|at| Box::pin(questions(at, budget_bytes))));
+                    let (ended, ahead) =
                         join(self.commit_all(chunks, &source.region), preparing).await;
-                    prepared = questions.transpose()?;
+                    prepared = ahead.transpose()?;
                     ended?
                 }
                 Ok(chunks) => {
@@ -120,17 +127,6 @@ impl Recovery {
             }
             tokio::time::sleep(ASKED_AGAIN_AFTER).await;
         }
-    }
-
-    async fn questions(
-        &self,
-        at: Position,
-        level: Level,
-        budget_bytes: usize,
-    ) -> Result<Questions, String> {
-        self.raft
-            .read_aside(move |engine| Questions::read(engine, at, level, budget_bytes))
-            .await
     }
 
     /// Returns the source's failure, if any. An error is this region's own.
@@ -184,6 +180,51 @@ impl Recovery {
     }
 }
 
+/// Reads this region's own records from `at`, which no committed chunk has reached yet.
+async fn read_questions(
+    host: &Host,
+    raft: &RaftNode,
+    at: Position,
+    level: Level,
+    budget_bytes: usize,
+) -> Result<Questions, String> {
+    let engine = Arc::clone(&raft.engine) as Arc<dyn Read>;
+    let mut reader = CheckpointReader::new(engine, host.memory.clone(), host.surroundings.work);
+    let records: Arc<dyn Read> = reader.checkpoint();
+    let read = move || Questions::read(&*records, at.clone(), level, budget_bytes);
+    let questions = reader.run(|bytes| raft.group.turn_of(bytes), read).await;
+    (questions.map_err(|error| error.to_string())?).map_err(|error| error.to_string())
+}
+
 fn level_of(head: &Head) -> Result<Level, &'static str> {
     Level::known(head.level).ok_or("the store's feature level is too new; upgrade this region")
+}
+
+#[cfg(test)]
+mod tests {
+    use atoll_store::engine::Batch;
+
+    use super::*;
+    use crate::fixture::Fixture;
+
+    #[tokio::test]
+    async fn a_joining_region_loads_its_own_huge_record_in_a_turn_or_names_the_memory() {
+        for limit_mib in [256, 128] {
+            let directory = tempfile::tempdir().unwrap();
+            let eu = Fixture::on_disk(directory.path(), limit_mib << 20).await;
+            let mut batch = Batch::new();
+            batch.put(Family::State, b"huge", &vec![0; HUGE_VALUE_BYTES + 1]);
+            eu.raft.engine.commit(&batch).unwrap();
+            let (at, level) = (Position::default(), Level::NEWEST);
+            let expected = Questions::read(&*eu.raft.engine, at.clone(), level, 0).unwrap();
+            let reading = Box::pin(read_questions(&eu.host, &eu.raft, at, level, 0));
+            if limit_mib == 256 {
+                let questions = eu.expect_reading_turn(reading).await.unwrap();
+                assert_eq!(questions.first, expected.first);
+            } else {
+                let error = reading.await.err().unwrap();
+                assert!(error.ends_with("to at least 145 MiB"), "{error}");
+            }
+        }
+    }
 }

@@ -10,17 +10,17 @@ use super::{Direction, EngineError, Family, HugeRecord, Read, Visit, scan_in_ste
 
 /// Fails with [`EngineError::OverBudget`] instead of loading a huge record above the permitted size. Serves one read at a time.
 pub struct Gated {
-    checkpoint: Arc<dyn Read>,
+    read: Arc<dyn Read>,
     permitted_bytes: AtomicUsize,
     wanted_bytes: AtomicUsize,
 }
 
 impl Gated {
-    /// Permits every record until the first [`Gated::permit`].
+    /// Permits every record until the first [`Gated::permit`]. A scan runs in steps, so its records must not change meanwhile.
     #[must_use]
-    pub fn new(checkpoint: Arc<dyn Read>) -> Gated {
+    pub fn new(read: Arc<dyn Read>) -> Gated {
         Gated {
-            checkpoint,
+            read,
             permitted_bytes: AtomicUsize::new(usize::MAX),
             wanted_bytes: AtomicUsize::new(0),
         }
@@ -49,10 +49,10 @@ impl Gated {
 
 impl Read for Gated {
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
-        if let Some(record) = HugeRecord::at(&*self.checkpoint, family, key) {
+        if let Some(record) = HugeRecord::at(&*self.read, family, key) {
             self.check(&record)?;
         }
-        self.checkpoint.get(family, key)
+        self.read.get(family, key)
     }
 
     fn scan(
@@ -64,9 +64,25 @@ impl Read for Gated {
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
         scan_in_steps(
-            &*self.checkpoint,
+            &*self.read,
             (family, (from, to), direction),
-            |(from, to), visit| self.checkpoint.scan(family, from, to, direction, visit),
+            |(from, to), visit| self.read.scan(family, from, to, direction, visit),
+            |record| self.check(record).map(|()| true),
+            visit,
+        )
+    }
+
+    fn scan_uncached(
+        &self,
+        family: Family,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        visit: &mut Visit<'_>,
+    ) -> Result<(), EngineError> {
+        scan_in_steps(
+            &*self.read,
+            (family, (from, to), Direction::Forward),
+            |(from, to), visit| self.read.scan_uncached(family, from, to, visit),
             |record| self.check(record).map(|()| true),
             visit,
         )

@@ -227,7 +227,7 @@ impl Read for RocksEngine {
         bounds: Bounds<'_>,
         direction: Direction,
     ) -> Option<HugeRecord> {
-        self.sizes.first(family, bounds, direction)
+        self.sizes.first_outside_log(family, bounds, direction)
     }
 
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
@@ -497,7 +497,7 @@ impl Read for View<'_> {
         bounds: Bounds<'_>,
         direction: Direction,
     ) -> Option<HugeRecord> {
-        self.snapshot.engine.sizes.first(family, bounds, direction)
+        (self.snapshot.engine.sizes).first_outside_log(family, bounds, direction)
     }
 
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {

@@ -20,8 +20,14 @@ use crate::format;
 
 /// Versions that do not update the rows can open a directory with an earlier format.
 const FORMAT_WITH_SIZES: u32 = format::of(Level::TENTH);
-/// The readers of the two logs have their own limits.
-const FAMILIES: [Family; 4] = [Family::Meta, Family::State, Family::History, Family::Ledger];
+/// The Raft log's readers have their own limits, and [`Family::Log`] has only small records.
+const FAMILIES: [Family; 5] = [
+    Family::Meta,
+    Family::Arrival,
+    Family::State,
+    Family::History,
+    Family::Ledger,
+];
 
 type ByKey<T> = [BTreeMap<Bytes, T>; Family::ALL.len()];
 
@@ -46,6 +52,19 @@ impl Sizes {
 
     fn known(&self) -> RwLockReadGuard<'_, ByKey<usize>> {
         self.known.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// For an open engine. Its readers of the replication log already take turns, and must not reserve again.
+    pub(super) fn first_outside_log(
+        &self,
+        family: Family,
+        bounds: Bounds<'_>,
+        direction: Direction,
+    ) -> Option<HugeRecord> {
+        if family == Family::Arrival {
+            return None;
+        }
+        self.first(family, bounds, direction)
     }
 
     pub(super) fn first(
@@ -233,6 +252,24 @@ mod tests {
         engine.with_snapshot(&mut |read| assert_eq!(huge_keys(read), "eg"));
         drop(engine);
         assert_eq!(huge_keys(&open(directory.path())), "eg");
+    }
+
+    #[test]
+    fn only_a_checkpoint_reports_huge_log_entries_until_they_are_truncated() {
+        let directory = tempfile::tempdir().unwrap();
+        let engine = open(directory.path());
+        let size = |read: &dyn Read| HugeRecord::at(read, Family::Arrival, b"b").map(|at| at.bytes);
+        let mut batch = Batch::new();
+        batch.put(Family::Arrival, b"b", &vec![0; HUGE]);
+        engine.commit(&batch).unwrap();
+        assert_eq!(size(&*engine.checkpoint().unwrap()), Some(HUGE));
+        assert_eq!(size(&engine), None);
+        engine.with_snapshot(&mut |read| assert_eq!(size(read), None));
+
+        let mut batch = Batch::new();
+        batch.delete_range(Family::Arrival, b"a", b"c");
+        engine.commit(&batch).unwrap();
+        assert_eq!(size(&*engine.checkpoint().unwrap()), None);
     }
 
     #[test]

@@ -292,7 +292,7 @@ impl Read for PreviousView<'_> {
         bounds: Bounds<'_>,
         direction: Direction,
     ) -> Option<HugeRecord> {
-        // A checkpoint keeps no sizes.
+        // As in any snapshot, the sizes are those of the latest state.
         self.raft.first_huge(family, bounds, direction)
     }
 
