@@ -65,13 +65,11 @@ impl CheckpointReader {
             };
             let bytes: usize = COPIES * record_bytes;
             if IDLE_BYTES + bytes > limit_bytes {
-                let error: String = format!(
+                return Err(io::Error::other(format!(
                     "the node cannot load a record of {} MiB: raise its memory limit to at least {} MiB",
                     record_bytes >> 20,
                     (IDLE_BYTES + bytes).div_ceil(1 << 20),
-                );
-                tracing::warn!("{error}");
-                return Err(io::Error::other(error));
+                )));
             }
             let granted = tokio::time::timeout(TURN_WITHIN, Box::pin(turn_of(bytes))).await;
             let granted: Option<Turn> = granted.ok().flatten();

@@ -88,7 +88,10 @@ pub(super) fn stream(
             };
             match made.flatten() {
                 Ok(made) => next = made,
-                Err(error) => drop(queue.send(Err(error)).await),
+                Err(error) => {
+                    tracing::warn!(%error, "cannot send a snapshot");
+                    drop(queue.send(Err(error)).await);
+                }
             }
         }
     });
@@ -195,6 +198,15 @@ fn unpack_next(from: &mut impl BufRead) -> io::Result<Option<Vec<u8>>> {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
+    use std::time::Duration;
+
+    use tokio::time::timeout;
+
+    use atoll_core::{ReplicaId, StoreId};
+    use atoll_node_host::memory::Plan;
+    use atoll_store::engine::{Batch, Family, RocksEngine, Settings};
+    use atoll_store::{Identity, Region};
+
     use super::*;
 
     /// Caught: a chunk above 64 MiB was refused when the state that was there had been thrown away already.
@@ -224,6 +236,34 @@ mod tests {
         let slices = Vec::from_iter(std::iter::from_fn(|| taken.try_recv().ok()?.ok()));
         assert!(slices.iter().all(|slice| slice.len() <= CHUNK_BYTES));
         assert!(slices.concat() == bytes);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_huge_log_entry_waits_for_a_large_write() {
+        let directory = tempfile::tempdir().unwrap();
+        let engine = RocksEngine::open(directory.path(), &Settings::default()).unwrap();
+        let identity = Identity {
+            store: StoreId(1),
+            region: "eu".parse().unwrap(),
+            replica: ReplicaId(1),
+        };
+        Region::form(&engine, &identity).unwrap();
+        let mut batch = Batch::new();
+        batch.put(Family::Arrival, b"entry", &vec![0; HUGE_VALUE_BYTES + 1]);
+        engine.commit(&batch).unwrap();
+        let memory = MemoryBudget::new(Plan::new(None, Some(512 << 20)));
+        let write = memory.reserve_replicated(300 << 20).await;
+        let data = SnapshotData::Checkpoint(engine.checkpoint().unwrap(), 0, Work::Threads);
+        let mut slices = stream(Bytes::new(), data, memory.clone()).unwrap();
+        let mut sent = std::pin::pin!(async {
+            while let Some(slice) = slices.recv().await {
+                slice.unwrap();
+            }
+        });
+        let patience = Duration::from_secs(10);
+        assert!(timeout(patience, &mut sent).await.is_err());
+        drop(write);
+        assert!(timeout(patience, sent).await.is_ok());
     }
 
     #[test]

@@ -15,7 +15,7 @@ pub(crate) use self::message::Range;
 use self::message::RangeDigest;
 pub use self::message::{Chunk, Question, seal, unseal};
 pub use self::pipeline::Questions;
-use crate::engine::{Family, Read};
+use crate::engine::{Family, HUGE_VALUE_BYTES, Read};
 use crate::error::StoreError;
 use crate::part::{END, Part, Size};
 pub use crate::records::recovery::{Head, Position};
@@ -146,6 +146,11 @@ pub fn head(read: &dyn Read, checkpoint: u64, source: &RegionName) -> Result<Hea
 /// # Errors
 /// When its state cannot be read.
 pub fn ask(read: &dyn Read, at: Position) -> Result<Question, StoreError> {
+    Ok(ask_noting_huge(read, at)?.0)
+}
+
+/// Also returns whether the question covers a huge record.
+fn ask_noting_huge(read: &dyn Read, at: Position) -> Result<(Question, bool), StoreError> {
     let section = at.in_section()?;
     let part = match section.keys {
         Keys::Shared => Part::read_uncached(read, section.family, &at.from, section.to, CHUNK)?,
@@ -164,7 +169,8 @@ pub fn ask(read: &dyn Read, at: Position) -> Result<Question, StoreError> {
         to,
         digest: digest(rest),
     });
-    Ok(Question { at, ranges })
+    let has_huge: bool = (part.pairs.iter()).any(|(_, value)| value.len() > HUGE_VALUE_BYTES);
+    Ok((Question { at, ranges }, has_huge))
 }
 
 /// Answers as much of a question as about `bytes_max` of the checkpoint's records cover.

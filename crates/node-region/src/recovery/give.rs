@@ -36,7 +36,7 @@ const KEPT_FOR: Duration = Duration::from_secs(300);
 /// Chunks of a stream double in size from here, so that a slow and unstable link still completes some.
 const FIRST_CHUNK_BYTES: usize = 64 << 10;
 
-/// A chunk that is too large fails only after its load, and its target asks again at once.
+/// A chunk can fail after a costly load, and its target asks again at once.
 const PAUSE_AFTER_FAILURE: Duration = Duration::from_secs(10);
 /// What [`copy::seal`] adds.
 const DIGEST_BYTES: usize = 16;
@@ -402,12 +402,15 @@ impl StateServer {
             Ok(Some((sealed_bytes, charge.attach(encoded), rest)))
         });
         let read = Box::pin(reading).await.flatten();
-        let read = read.map_err(|error| NotGiven::Storage(error.to_string()))?;
-        if read.is_none() {
+        if !matches!(read, Ok(Some(_))) {
             *next_at = self.host.clock.elapsed() + PAUSE_AFTER_FAILURE;
         }
+        let read = read.map_err(|error| {
+            tracing::warn!(%error, "cannot send a state copy");
+            NotGiven::Storage(error.to_string())
+        })?;
         let (sealed_bytes, encoded, rest) = read.ok_or(NotGiven::NotNow(
-            "a record exceeds the limit of 256 MiB for state copies; overwrite or delete the key that has the largest siblings",
+            "a record exceeds the limit of about 254 MiB for state copies; overwrite or delete the key that has the largest siblings",
         ))?;
         *next_at = began + Duration::from_micros(sealed_bytes as u64 * 1_000_000 / rate.max(1));
         Ok((encoded, rest))

@@ -6,7 +6,7 @@ use prost::Message as _;
 
 use atoll_core::Level;
 
-use super::{Chunk, Position, Question, ask};
+use super::{Chunk, Position, Question, ask_noting_huge};
 use crate::engine::Read;
 use crate::error::StoreError;
 
@@ -28,6 +28,7 @@ impl Questions {
     pub const BYTES_MIN: usize = super::SECTIONS.len() * QUESTION_BYTES_MIN;
 
     /// At least one question, and more until they take `budget_bytes`. `level` is the checkpoint's.
+    /// They also end with the first huge record, because a gated read starts over at each larger one.
     ///
     /// # Errors
     /// When the state cannot be read.
@@ -39,10 +40,11 @@ impl Questions {
     ) -> Result<Questions, StoreError> {
         let end = |question: &Question| question.at.after(&question.ranges.last()?.to, level);
         let cost = |question: &Question| question.encoded_len().max(QUESTION_BYTES_MIN);
-        let first = ask(read, at)?;
+        let (first, mut has_huge) = ask_noting_huge(read, at)?;
         let (mut more, mut next, mut bytes) = (Vec::new(), end(&first), cost(&first));
-        while let Some(at) = next.take_if(|_| bytes < budget_bytes) {
-            let question = ask(read, at)?;
+        while let Some(at) = next.take_if(|_| bytes < budget_bytes && !has_huge) {
+            let question: Question;
+            (question, has_huge) = ask_noting_huge(read, at)?;
             next = end(&question);
             bytes += cost(&question);
             more.push(question);
@@ -78,5 +80,30 @@ impl Position {
     pub fn is_after(&self, other: &Position) -> bool {
         self.checkpoint == other.checkpoint
             && (self.section, &self.from) > (other.section, &other.from)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::engine::{Batch, Engine as _, Family, HUGE_VALUE_BYTES, MemoryEngine};
+
+    #[test]
+    fn questions_end_with_the_first_huge_record_and_resume_after_it() {
+        let (engine, mut batch) = (MemoryEngine::new(), Batch::new());
+        let (full, huge) = (super::super::CHUNK.bytes, HUGE_VALUE_BYTES + 1);
+        for (key, bytes) in [(b"a", full), (b"b", huge), (b"c", huge), (b"d", 1)] {
+            batch.put(Family::State, key, &vec![0; bytes]);
+        }
+        engine.commit(&batch).unwrap();
+        let mut at = Position::default();
+        for (more, next) in [(1, "c"), (0, "d")] {
+            let questions = Questions::read(&engine, at, Level::NEWEST, usize::MAX).unwrap();
+            at = questions.next.unwrap();
+            assert_eq!(
+                (questions.more.len(), &at.from[..]),
+                (more, next.as_bytes())
+            );
+        }
     }
 }

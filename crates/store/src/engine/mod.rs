@@ -67,7 +67,7 @@ pub trait Read: Send + Sync {
     /// The first huge record that a scan would reach, without loading it. Also in a snapshot, the result is that of the latest state.
     /// A checkpoint keeps the sizes of its own records, and only a checkpoint reports entries of the replication log.
     ///
-    /// The Raft log is excluded, and so are records that were written before the last start, unless the data had level 10 at that start.
+    /// [`Family::Raft`] and [`Family::Log`] are excluded, and so are records that were written before the last start, unless the data had level 10 at that start.
     fn first_huge(
         &self,
         _family: Family,
