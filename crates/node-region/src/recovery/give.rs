@@ -62,6 +62,8 @@ struct Kept {
     id: u64,
     read: Arc<dyn Read>,
     asked_at: Duration,
+    /// The end of the pause after a failed chunk.
+    retry_at: Duration,
     /// Shared with open streams, which may take longer than [`KEPT_FOR`] to drain.
     lease: Arc<()>,
 }
@@ -345,12 +347,14 @@ impl StateServer {
             ));
         }
         tracing::info!(target_region = %name, "another region is copying this region's state");
+        let retry_at: Option<Duration> = self.kept().get(&target).map(|kept| kept.retry_at);
         self.kept().insert(
             target,
             Kept {
                 id,
                 read,
                 asked_at: self.host.clock.elapsed(),
+                retry_at: retry_at.unwrap_or_default(),
                 lease: Arc::default(),
             },
         );
@@ -365,14 +369,17 @@ impl StateServer {
         bytes_max: usize,
         encode: fn(Bytes) -> io::Result<Bytes>,
     ) -> Result<(Bytes, Option<Question>), NotGiven> {
-        let checkpoint = match self.kept().get_mut(&target) {
+        let (checkpoint, retry_at) = match self.kept().get_mut(&target) {
             Some(kept) if kept.id == question.at.checkpoint => {
                 kept.asked_at = self.host.clock.elapsed();
-                Arc::clone(&kept.read)
+                (Arc::clone(&kept.read), kept.retry_at)
             }
             _ if !self.raft.group.leads() => return Err(NotGiven::NotLeading),
             _ => return Err(NotGiven::NotNow("this node does not have that checkpoint")),
         };
+        if let Some(pause) = retry_at.checked_sub(self.host.clock.elapsed()) {
+            tokio::time::sleep(pause).await;
+        }
         let mut next_at = self.next_at.lock().await;
         tokio::time::sleep(next_at.saturating_sub(self.host.clock.elapsed())).await;
         let (began, rate) = (
@@ -402,8 +409,10 @@ impl StateServer {
             Ok(Some((sealed_bytes, charge.attach(encoded), rest)))
         });
         let read = Box::pin(reading).await.flatten();
-        if !matches!(read, Ok(Some(_))) {
-            *next_at = self.host.clock.elapsed() + PAUSE_AFTER_FAILURE;
+        if !matches!(read, Ok(Some(_)))
+            && let Some(kept) = self.kept().get_mut(&target)
+        {
+            kept.retry_at = self.host.clock.elapsed() + PAUSE_AFTER_FAILURE;
         }
         let read = read.map_err(|error| {
             tracing::warn!(%error, "cannot send a state copy");
@@ -440,25 +449,48 @@ mod tests {
         )
     }
 
+    /// Lets both [`ME`] and [`PEER`] copy `source`, and returns the first question of an empty region.
+    fn offer(server: &StateServer, source: MemoryEngine) -> Question {
+        let read: Arc<dyn Read> = Arc::new(source);
+        for target in [ME, PEER] {
+            let kept = Kept {
+                id: 0,
+                read: Arc::clone(&read),
+                asked_at: Duration::ZERO,
+                retry_at: Duration::ZERO,
+                lease: Arc::default(),
+            };
+            server.kept().insert(target, kept);
+        }
+        copy::ask(&MemoryEngine::new(), Position::default()).unwrap()
+    }
+
     #[tokio::test]
-    async fn a_record_above_the_message_limit_fails_with_a_remedy_and_a_pause() {
-        let (eu, source) = (Fixture::new().await, MemoryEngine::new());
-        let question = copy::ask(&source, Position::default()).unwrap();
+    async fn a_record_above_the_message_limit_fails_with_a_remedy() {
+        let (server, source) = (server_of(&Fixture::new().await), MemoryEngine::new());
         let mut batch = Batch::new();
         batch.put(Family::State, b"huge", &vec![0; MESSAGE_BYTES_MAX]);
         source.commit_owned(batch).unwrap();
-        let kept = Kept {
-            id: question.at.checkpoint,
-            read: Arc::new(source),
-            asked_at: Duration::ZERO,
-            lease: Arc::default(),
-        };
-        let (server, began) = (server_of(&eu), eu.host.clock.elapsed());
-        server.kept().insert(PEER, kept);
+        let question = offer(&server, source);
         let given = Box::pin(server.give_chunk(PEER, question, usize::MAX, Ok)).await;
         let error = given.err().unwrap().to_string();
         assert!(error.contains("overwrite or delete the key"), "{error}");
-        assert!(*server.next_at.lock().await >= began + PAUSE_AFTER_FAILURE);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_failed_chunk_delays_only_its_own_target() {
+        let eu = Fixture::new().await;
+        let server = server_of(&eu);
+        let question = offer(&server, MemoryEngine::new());
+        let fail = |_| Err(io::Error::other("broken"));
+        let failed = Box::pin(server.give_chunk(PEER, question.clone(), 1, fail)).await;
+        assert!(matches!(failed, Err(NotGiven::Storage(_))));
+        let began = tokio::time::Instant::now();
+        for (target, waits) in [(ME, false), (PEER, true)] {
+            let giving = Box::pin(server.give_chunk(target, question.clone(), 1, Ok));
+            giving.await.unwrap();
+            assert_eq!(began.elapsed() > PAUSE_AFTER_FAILURE / 2, waits);
+        }
     }
 
     #[tokio::test]
