@@ -5,12 +5,15 @@
 //! - A reader uses only items that are not newer than the version at its start.
 //! - A reader adds an item only if no commit has run since its start. It checks that under the lock of the item's shard.
 
+use std::hash::{BuildHasher as _, RandomState};
 use std::ops::Bound;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-use quick_cache::unsync::Cache;
+use foldhash::SharedSeed;
+use foldhash::fast::SeedableRandomState;
+use quick_cache::unsync::{Cache, DefaultLifecycle};
 use quick_cache::{Equivalent, Weighter};
 use twox_hash::XxHash3_128;
 
@@ -49,7 +52,7 @@ impl Version {
 impl Table {
     pub(super) fn new(capacity_bytes: usize) -> Table {
         let shard = || Shard {
-            items: Cache::with_weighter(capacity_bytes.div_ceil(SHARDS) as u64, ByMemory),
+            items: empty_items(capacity_bytes.div_ceil(SHARDS) as u64),
             entries: 0,
             generations: [0; Family::ALL.len()],
         };
@@ -269,8 +272,22 @@ impl Commit<'_> {
     }
 }
 
+type Items = Cache<Name<Box<[u8]>>, Item, ByMemory, SeedableRandomState>;
+
+fn empty_items(capacity_bytes: u64) -> Items {
+    // Clients choose the keys, so the seed comes from the operating system.
+    let seed: u64 = RandomState::new().hash_one(capacity_bytes);
+    let hasher = SeedableRandomState::with_seed(seed, SharedSeed::global_random());
+    Cache::with(
+        capacity_bytes,
+        ByMemory,
+        hasher,
+        DefaultLifecycle::default(),
+    )
+}
+
 struct Shard {
-    items: Cache<Name<Box<[u8]>>, Item, ByMemory>,
+    items: Items,
     /// The most items that the table has held. The library never frees an entry.
     entries: usize,
     /// By family. Only items of the current generation are valid.
@@ -319,8 +336,7 @@ impl Shard {
         let unused_bytes = (self.entries - self.items.len()) * ENTRY_BYTES;
         let capacity_bytes = self.items.capacity();
         if unused_bytes as u64 > capacity_bytes / 16 {
-            let empty = Cache::with_weighter(capacity_bytes, ByMemory);
-            let mut sparse = std::mem::replace(&mut self.items, empty);
+            let mut sparse = std::mem::replace(&mut self.items, empty_items(capacity_bytes));
             for (name, item) in sparse.drain() {
                 self.items.insert(name, item);
             }
