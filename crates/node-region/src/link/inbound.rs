@@ -118,6 +118,8 @@ impl Inbound {
     pub(crate) async fn run(mut self) {
         let mut progress = self.node.raft.published.progress();
         let mut led = false;
+        // Postponing a timer takes no lock, unlike replacing it.
+        let mut timer = std::pin::pin!(tokio::time::sleep(Duration::ZERO));
         loop {
             let is_elected = *self.leads.borrow_and_update();
             let is_replaying = is_elected && !self.has_current_state();
@@ -129,7 +131,9 @@ impl Inbound {
             self.pass_turn();
             self.propose();
             self.speak();
-            let sleep = self.until_next();
+            timer
+                .as_mut()
+                .reset(tokio::time::Instant::now() + self.until_next());
             tokio::select! {
                 event = self.events.recv() => match event {
                     Some(event) => {
@@ -162,7 +166,7 @@ impl Inbound {
                 }
                 changed = self.leads.changed() => if changed.is_err() { return },
                 true = self.node.raft.group.await_takeover(), if is_replaying => {}
-                () = tokio::time::sleep(sleep) => self.note_applied(),
+                () = &mut timer => self.note_applied(),
             }
             self.tick();
         }

@@ -126,6 +126,8 @@ async fn converse(
     let mut is_turn_of_messages = false;
     let mut sending_turn = RefCell::<SendingTurn>::default();
     let mut unsent: Option<Unsent> = None;
+    // Postponing a timer takes no lock, unlike replacing it.
+    let mut timer = std::pin::pin!(tokio::time::sleep(Duration::ZERO));
     loop {
         if node.raft.published.is_replacing() {
             return Err(
@@ -217,6 +219,7 @@ async fn converse(
                 .min(throttle.wakeup())
                 .min(linger.unwrap_or(Duration::MAX))
         };
+        timer.as_mut().reset(tokio::time::Instant::now() + wake);
         tokio::select! {
             chunk = upstream.next() => {
                 push(&mut receiver, chunk)?;
@@ -235,7 +238,7 @@ async fn converse(
             _ = flushes.changed() => source.flush(),
             _ = arrivals.changed(), if source.awaits_entries() && linger.is_none() => {}
             _ = revision.changed(), if source.awaits_knowledge() => {}
-            () = tokio::time::sleep(wake) => {}
+            () = &mut timer => {}
         }
     }
 }
