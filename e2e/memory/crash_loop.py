@@ -20,7 +20,7 @@ from protocols import TIMEOUT_SECONDS, redis, web
 from run import FAILED, fetch, has, restart_and_verify, wait_for_replication, wait_until
 
 LARGE_MIB = 4096
-# The manual asks for 128 MiB plus five times the size of the record.
+# The manual asks for five times the size of the record.
 SUFFICIENT_MIB = 1024
 INSUFFICIENT_MIB = 512
 CLIENTS = 50

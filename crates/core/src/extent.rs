@@ -109,6 +109,11 @@ impl Extent {
         self.allowance.check(self.decoded_bytes.get())
     }
 
+    /// About the size of the entry so far.
+    pub fn bytes(&self) -> usize {
+        self.bytes.get()
+    }
+
     /// The work since the last call. It decides where a command ends, so counting differently needs a new level.
     pub fn take_work(&self) -> usize {
         self.work.take()

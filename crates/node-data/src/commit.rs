@@ -6,7 +6,7 @@ use std::time::Duration;
 use atoll_api::http::WriteConcern;
 use atoll_client::otlp;
 use atoll_core::intent::{Action, Intent, Refusal, Rejection};
-use atoll_core::{Dot, RegionName, VersionVector};
+use atoll_core::{Dot, RegionName, SiblingLimit, VersionVector};
 use atoll_store::{Catalog, Request, Written};
 
 use super::allowance::{Attempts, run_reserved};
@@ -237,6 +237,7 @@ impl Data {
         let dry_run_turn = if catalog.level < atoll_core::Level::ALLOWANCES {
             Box::pin(self.dry_run(&catalog, &mut request, memory.clone())).await?
         } else {
+            request.sibling_limit = SiblingLimit::of_node(self.memory().plan().limit_bytes);
             None
         };
         let written: Written = if let Some(memory) = memory {

@@ -15,6 +15,7 @@ mod allowance;
 mod backlog;
 mod excess;
 mod growing_list;
+mod huge_records;
 mod plan;
 mod read_turn;
 mod reclaiming;
@@ -35,6 +36,7 @@ pub use self::backlog::Backlog;
 use self::excess::Excess;
 pub use self::excess::Probe;
 pub use self::growing_list::GrowingList;
+pub use self::huge_records::{LoadTurn, RecordMemory};
 pub use self::plan::{Plan, Pool, STANDARD_BYTES};
 pub use self::read_turn::ReadTurn;
 pub use self::reclaiming::Reclaimable;
@@ -64,6 +66,8 @@ struct Shared {
     entry_turn: Arc<Semaphore>,
     /// See [`ReadTurn`].
     read_turn: Arc<Semaphore>,
+    /// See [`LoadTurn`].
+    load_turn: Arc<Semaphore>,
     /// The reservations of [`Pool::Apply`] that no longer wait for other work to end.
     granted_bytes: AtomicUsize,
     /// See [`Committed`].
@@ -152,6 +156,7 @@ impl MemoryBudget {
             excess: Excess::default(),
             entry_turn: Arc::new(Semaphore::new(1)),
             read_turn: Arc::new(Semaphore::new(1)),
+            load_turn: Arc::new(Semaphore::new(1)),
             granted_bytes: AtomicUsize::new(0),
             committed_bytes: AtomicUsize::new(0),
             awaiting_votes: AtomicUsize::new(0),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::sync::OwnedMutexGuard;
 
 use atoll_node_host::disk_health::DiskHealth;
-use atoll_node_host::memory::{MemoryBudget, Pool, Reservation, STANDARD_BYTES};
+use atoll_node_host::memory::{LoadTurn, MemoryBudget, Pool, Reservation, STANDARD_BYTES};
 use atoll_store::engine::HUGE_VALUE_BYTES;
 
 use crate::Group;
@@ -17,6 +17,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 pub struct ReadingTurn {
     _memory: Reservation,
     _turn: Option<OwnedMutexGuard<()>>,
+    _load: LoadTurn,
 }
 
 impl Group {
@@ -49,10 +50,12 @@ impl Group {
             return Some(ReadingTurn {
                 _memory: unless_full(disk, Box::pin(memory.reserve_replicated(bytes))).await?,
                 _turn: None,
+                _load: unless_full(disk, Box::pin(memory.load_turn())).await?,
             });
         }
         let turn: OwnedMutexGuard<()> = unless_full(disk, Box::pin(self.oversized.turn())).await?;
         Some(ReadingTurn {
+            _load: unless_full(disk, Box::pin(memory.load_turn())).await?,
             _memory: memory.charge(Pool::Apply, bytes),
             _turn: Some(turn),
         })

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use axum::body::BodyDataStream;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use futures_util::{FutureExt as _, StreamExt};
+use futures_util::StreamExt;
 use tokio::sync::mpsc;
 
 use atoll_store::engine::{self, Engine, HUGE_VALUE_BYTES};
@@ -69,7 +69,13 @@ pub(super) fn stream(
             if !enqueue(&queue, made).await {
                 return;
             }
-            let turn_of = |bytes: usize| memory.reserve_replicated(bytes).map(Some);
+            let budget: &MemoryBudget = &memory;
+            let turn_of = |bytes: usize| async move {
+                Some((
+                    budget.reserve_replicated(bytes).await,
+                    budget.load_turn().await,
+                ))
+            };
             let (sender, memory) = (Arc::clone(&sender), memory.clone());
             let make = move || -> io::Result<Option<Bytes>> {
                 let mut sender = sender.lock().unwrap_or_else(PoisonError::into_inner);

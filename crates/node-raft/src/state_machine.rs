@@ -26,7 +26,7 @@ use super::oversized::OVERSIZED_BYTES;
 use super::snapshot::{self, SnapshotData};
 use super::{TypeConfig, log_store};
 use crate::published::Published;
-use atoll_node_host::memory::MemoryBudget;
+use atoll_node_host::memory::{Committed, MemoryBudget, RecordMemory};
 use atoll_node_host::surroundings::Work;
 
 /// Commands applied as one group at most.
@@ -48,13 +48,15 @@ pub(crate) struct StateMachine {
     /// Below [`LONG_BYTES`] after a smaller group has proved long, since an attempt that is given up is work done twice.
     long_bytes: usize,
     memory: MemoryBudget,
-    /// A group that lacked the disk space to spill, and the commands behind it.
+    /// A group that lacked disk space or memory, and the commands behind it.
     postponed: Vec<EntryResponder<TypeConfig>>,
+    /// The size of the record that the postponed group needs memory for. `None` if the group lacked disk space.
+    wanted_record_bytes: Option<usize>,
 }
 
 impl StateMachine {
     pub(super) fn open(
-        region: Region,
+        mut region: Region,
         log: LogStore,
         published: Arc<Published>,
         memory: MemoryBudget,
@@ -66,6 +68,7 @@ impl StateMachine {
         } else {
             codec::read_place(stored).map_err(|e| e.to_string())?
         };
+        region.permit_records(memory.unreserved_record_bytes());
         // What was just read from the disk is flushed.
         let flushed = Arc::new(Mutex::new(place.clone()));
         Ok(StateMachine {
@@ -78,6 +81,7 @@ impl StateMachine {
             long_bytes: LONG_BYTES,
             memory,
             postponed: Vec::new(),
+            wanted_record_bytes: None,
         })
     }
 
@@ -142,7 +146,7 @@ impl StateMachine {
 
     /// Committed commands cannot be rejected, so they wait for memory and disk space.
     async fn apply_with_room(&mut self, group: Vec<EntryResponder<TypeConfig>>) -> io::Result<()> {
-        let _memory = match self.memory.enlarged_bytes(allowance_bytes(&group)) {
+        let memory = match self.memory.enlarged_bytes(allowance_bytes(&group)) {
             Some(bytes) => {
                 let command_bytes: usize =
                     group.iter().map(|(entry, _)| log_store::size(entry)).sum();
@@ -152,26 +156,42 @@ impl StateMachine {
         };
         self.apply_all(group)?;
         if !self.postponed.is_empty() {
-            Box::pin(self.apply_postponed()).await?;
+            Box::pin(self.apply_postponed(memory)).await?;
         }
         Ok(())
     }
 
-    /// Meanwhile the disk counts as stalled, so the node takes on nothing new, and another node can lead.
-    async fn apply_postponed(&mut self) -> io::Result<()> {
+    /// While a group waits for disk space, the disk counts as stalled, so the node takes on nothing new, and another node can lead.
+    async fn apply_postponed(&mut self, mut allowance: Option<Committed>) -> io::Result<()> {
         let (disk, published) = (self.log.disk.clone(), Arc::clone(&self.published));
-        let (_blocked, mut pause) = (disk.awaiting_space(), Duration::from_secs(1));
+        let (mut blocked, mut pause) = (None, Duration::from_secs(1));
+        let (mut record_memory, mut permitted_bytes) = (None::<RecordMemory>, 0_usize);
         while !self.postponed.is_empty() {
-            if tokio::time::timeout(pause, published.stopped.wait())
-                .await
-                .is_ok()
-            {
-                return Err(io::Error::other("stopped while waiting for disk space"));
+            if let Some(wanted_bytes) = self.wanted_record_bytes.take() {
+                // Doubling bounds the attempts of a group that meets ever larger records.
+                permitted_bytes = wanted_bytes.max(2 * permitted_bytes);
+                drop((allowance.take(), record_memory.take(), blocked.take()));
+                let granted_bytes: usize = allowance_bytes(&self.postponed);
+                let reserving = self
+                    .memory
+                    .reserve_for_record(permitted_bytes, granted_bytes);
+                record_memory = Some(reserving.await);
+                self.region.permit_records(permitted_bytes);
+            } else {
+                blocked.get_or_insert_with(|| disk.awaiting_space());
+                if tokio::time::timeout(pause, published.stopped.wait())
+                    .await
+                    .is_ok()
+                {
+                    return Err(io::Error::other("stopped while waiting for disk space"));
+                }
+                pause = PAUSE_MAX.min(pause * 2);
             }
-            pause = PAUSE_MAX.min(pause * 2);
             let group = std::mem::take(&mut self.postponed);
             self.apply_all(group)?;
         }
+        self.region
+            .permit_records(self.memory.unreserved_record_bytes());
         Ok(())
     }
 
@@ -223,11 +243,18 @@ impl StateMachine {
         if matches!(applied, Err(StoreError::Record(BadRecord::Checksum))) {
             self.region.engine().note_damage();
         }
-        if let Err(StoreError::Engine(EngineError::DiskFull {
-            reserve_bytes: 1.., ..
-        })) = &applied
+        if let Err(
+            error @ (StoreError::RecordNeedsMemory(_)
+            | StoreError::Engine(EngineError::DiskFull {
+                reserve_bytes: 1.., ..
+            })),
+        ) = &applied
         {
-            tracing::error!("{AWAITING_DISK_SPACE}");
+            if let StoreError::RecordNeedsMemory(bytes) = error {
+                self.wanted_record_bytes = Some(*bytes);
+            } else {
+                tracing::error!("{AWAITING_DISK_SPACE}");
+            }
             if let Some(membership) = earlier_membership {
                 self.place = Place::new(self.place.applied, membership);
             }

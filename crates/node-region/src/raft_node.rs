@@ -334,6 +334,13 @@ pub(crate) fn looked_at(config: &NodeConfig) -> Option<&OwnArchive> {
 
 #[cfg(test)]
 mod tests {
+    use atoll_core::collection::Rules;
+    use atoll_core::intent::{Action, Intent};
+    use atoll_core::{CollectionSpec, DataType, Policy, UpdateDelete, Value};
+    use atoll_node_host::memory::Pool;
+    use atoll_store::Request;
+    use atoll_store::engine::{HUGE_VALUE_BYTES, HugeRecord};
+
     use super::*;
     use crate::fixture::{Fixture, ME, PEER};
 
@@ -355,6 +362,40 @@ mod tests {
         // The start of a state copy: the catalog is replaced before the replica ID is.
         assert!(!is_admitted(ME, &old_vector, &eu.raft.catalog()));
         assert!(!eu.raft.has_joined());
+    }
+
+    #[tokio::test]
+    async fn apply_loads_a_huge_record_only_once_large_reads_have_ended() {
+        let directory = tempfile::tempdir().unwrap();
+        let eu = Fixture::on_disk(directory.path(), 256 << 20).await;
+        let collections = vec![CollectionSpec {
+            name: "pages".parse().unwrap(),
+            data_type: DataType::Register,
+            policy: Policy::LastWriterWins,
+            update_delete: UpdateDelete::UpdateWins,
+            rules: Rules::default(),
+        }];
+        eu.commit(Command::Configure { collections }).await;
+        let put = |key: &str, bytes: usize| {
+            let action = Action::Put(Value::json("1".repeat(bytes)));
+            let intent = Intent::new("pages".parse().unwrap(), key.parse().unwrap(), action);
+            let requests = vec![Request::new(vec![intent])];
+            let now = eu.host.clock.timestamp();
+            Box::pin(eu.commit(Command::Write { now, requests }))
+        };
+        let has_huge_record = || HugeRecord::below(&*eu.raft.engine, &[]).is_some();
+        put("huge", HUGE_VALUE_BYTES).await;
+        assert!(has_huge_record());
+
+        let memory = &eu.host.memory;
+        let read = memory.charge(Pool::Reads, 140 << 20);
+        put("small", 1).await;
+        let mut overwrite = put("huge", 1);
+        let wait = tokio::time::timeout(Duration::from_millis(500), &mut overwrite);
+        assert!(wait.await.is_err() && has_huge_record());
+        drop(read);
+        overwrite.await;
+        assert!(!has_huge_record());
     }
 
     #[tokio::test]

@@ -19,7 +19,7 @@ use atoll_core::rights::Transfer;
 use atoll_core::wire::{self, EntryFrame, pb};
 use atoll_core::{
     Allowance, CollectionName, CollectionSpec, DeclaredTopology, IdempotencyKey, Key, Level,
-    MemberChange, ReplicaId, Timestamp, TraceContext, VersionVector,
+    MemberChange, ReplicaId, SiblingLimit, Timestamp, TraceContext, VersionVector,
 };
 
 pub use self::upkeep::Upkeep;
@@ -134,6 +134,8 @@ pub struct Request {
     pub deletes_expired: bool,
     /// The memory that the leader grants it in apply; from level 10 on.
     pub allowance: Allowance,
+    /// Bounds its values by the leader's memory; from level 10 on.
+    pub sibling_limit: SiblingLimit,
     /// What merge functions have shown its writer, in order of the intents; from level 9 on.
     pub merged: Vec<Merged>,
 }
@@ -462,6 +464,7 @@ impl From<&Request> for RequestPb {
             keeps_stock: request.keeps_stock,
             deletes_expired: request.deletes_expired,
             allowance_mib: request.allowance.0,
+            sibling_limit_mib: request.sibling_limit.0,
             resolver: request.resolver.clone(),
             derived: request.derived.as_deref().map(derived_to_pb),
             merged: request.merged.iter().map(Into::into).collect(),
@@ -489,6 +492,7 @@ impl TryFrom<RequestPb> for Request {
             keeps_stock: request.keeps_stock,
             deletes_expired: request.deletes_expired,
             allowance: Allowance(request.allowance_mib),
+            sibling_limit: SiblingLimit(request.sibling_limit_mib),
             merged: wire::read_all(request.merged, TryInto::try_into)?,
         })
     }
@@ -614,6 +618,8 @@ struct RequestPb {
     deletes_expired: bool,
     #[prost(uint32, tag = "15")]
     allowance_mib: u32,
+    #[prost(uint32, tag = "25")]
+    sibling_limit_mib: u32,
     #[prost(message, optional, boxed, tag = "24")]
     resolver: Option<Box<Resolver>>,
 }

@@ -37,6 +37,9 @@ pub enum StoreError {
     /// A collection of type Revisions cannot be read yet.
     #[error("the collection's documents are being indexed; try again, or use another region")]
     Indexing,
+    /// The group must load a record of this size, which exceeds [`Region::permit_records`](crate::Region::permit_records).
+    #[error("applying the commands needs memory for a record of {0} bytes")]
+    RecordNeedsMemory(usize),
     /// An entry in the log.
     #[error(transparent)]
     Frame(#[from] BadFrame),

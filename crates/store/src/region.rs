@@ -15,7 +15,7 @@ use atoll_core::{CollectionSpec, Level, MemberState, ReplicaId, StoreId};
 
 use crate::catalog::{Catalog, by_name};
 use crate::command::{Command, Upkeep};
-use crate::engine::{Batch, Budgeted, Engine, EngineError, Family, Read};
+use crate::engine::{Batch, Budgeted, Engine, EngineError, Family, Gated, HugeRecord, Read};
 use crate::error::StoreError;
 use crate::records::applied::{self, Applied};
 use crate::records::arrival;
@@ -73,6 +73,7 @@ pub struct Region {
     retained: Arc<Retained>,
     recovery: Arc<Recovery>,
     is_alone: bool,
+    permitted_record_bytes: usize,
     inline_history_max: usize,
     limits: Limits,
     bulk_deletes_min: usize,
@@ -172,6 +173,7 @@ impl Region {
             applied,
             catalog: Arc::new(catalog),
             is_alone: true,
+            permitted_record_bytes: usize::MAX,
             inline_history_max: inline_history::BYTES_MAX,
             limits: Limits::DEFAULT,
             bulk_deletes_min: BULK_DELETES_MIN,
@@ -211,6 +213,11 @@ impl Region {
     /// Sets the memory for a group's effects. Further effects wait on disk, which changes no result.
     pub fn set_memory(&mut self, bytes: usize) {
         self.limits = Limits::of(bytes);
+    }
+
+    /// Makes [`Region::apply_if_replies_fit`] fail with [`StoreError::RecordNeedsMemory`] before it loads a huge record above this size.
+    pub fn permit_records(&mut self, bytes: usize) {
+        self.permitted_record_bytes = bytes;
     }
 
     /// Sets about how many slots a group keeps decoded. That changes no result either.
@@ -319,7 +326,14 @@ impl Region {
         commands: &[C],
         raft: Bytes,
     ) -> Result<Option<Group>, StoreError> {
-        let prepared = self.prepare(&*self.engine, commands, raft, Abandon::OnLargeReplies);
+        let gate: Option<Gated> = self.record_gate();
+        let read: &dyn Read = gate
+            .as_ref()
+            .map_or(&*self.engine as &dyn Read, |gate| gate);
+        let prepared = self.prepare(read, commands, raft, Abandon::OnLargeReplies);
+        if let Some(bytes) = gate.as_ref().and_then(Gated::wanted_bytes) {
+            return Err(StoreError::RecordNeedsMemory(bytes));
+        }
         match prepared {
             Err(StoreError::Engine(EngineError::OverBudget)) if commands.len() > 1 => Ok(None),
             prepared => self.commit(prepared?).map(Some),
@@ -343,6 +357,14 @@ impl Region {
             None | Some(Err(StoreError::Engine(EngineError::OverBudget))) => Ok(None),
             Some(prepared) => self.commit(prepared?).map(Some),
         }
+    }
+
+    /// `None` if the state has no huge slot.
+    fn record_gate(&self) -> Option<Gated> {
+        HugeRecord::below(&*self.engine, &[])?;
+        let gate = Gated::new(Arc::clone(&self.engine) as Arc<dyn Read>);
+        gate.permit(self.permitted_record_bytes);
+        Some(gate)
     }
 
     fn commit(&mut self, prepared: Prepared) -> Result<Group, StoreError> {

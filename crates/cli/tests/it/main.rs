@@ -10,6 +10,7 @@ mod healing;
 mod hot_keys;
 mod incidents;
 mod kill_nine;
+mod large_siblings;
 mod membership;
 mod quickstart;
 mod region_of_three;

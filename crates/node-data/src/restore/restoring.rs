@@ -411,7 +411,8 @@ impl Restore {
             failure
         })?;
         let bytes = if is_text { 0 } else { held_bytes(&keys) };
-        let _memory = self.data.memory().charge(Pool::Reads, bytes);
+        // Apply can wait for reads, and this memory is held until the page is applied.
+        let _memory = self.data.memory().charge(Pool::Requests, bytes);
         let mut writes = Vec::new();
         for (key, (old, live)) in keys {
             let observed = Observed {

@@ -12,7 +12,7 @@ use super::{
     COMMAND_BYTES_MAX, MemoryBudget, MemoryError, Pool, Reservation, SMALL_BYTES, WAIT, write_bytes,
 };
 
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long clients can delay a committed write. They may be slow, or waiting for apply themselves.
 const COMMITTED_WAIT: Duration = Duration::from_secs(30);
 /// After so many polls outside apply, a consensus write is assumed to wait for votes, and not for its own commit.
@@ -124,9 +124,7 @@ impl MemoryBudget {
 
     /// Reserves memory for a committed write. Keeps new large requests out, waits for those that have begun, and then ends them.
     pub async fn reserve_committed(&self, bytes: usize, command_bytes: usize) -> Committed {
-        // A turn in the pool could belong to a later write, which waits for this one.
-        self.0.committed_bytes.store(bytes, Relaxed);
-        let committed = Committed(self.clone());
+        let committed: Committed = self.mark_committed(bytes);
         if !self.await_spare(bytes, command_bytes, COMMITTED_WAIT).await
             && self.disconnecting_helps(bytes, command_bytes)
         {
@@ -139,6 +137,12 @@ impl MemoryBudget {
             self.await_spare(bytes, command_bytes, WAIT).await;
         }
         committed
+    }
+
+    /// Takes no turn in the pool, because that turn could belong to a later write, which waits for this one.
+    pub(super) fn mark_committed(&self, bytes: usize) -> Committed {
+        self.0.committed_bytes.store(bytes, Relaxed);
+        Committed(self.clone())
     }
 
     /// Reserves memory for a large entry of another region, in turn with enlarged allowances. Keeps new large requests out, and waits
@@ -214,7 +218,7 @@ impl MemoryBudget {
     }
 
     /// How much of a reservation must be spare. Small requests never drain, and have the last eighth of the limit.
-    fn awaited_bytes(&self, bytes: usize) -> usize {
+    pub(super) fn awaited_bytes(&self, bytes: usize) -> usize {
         let small_bytes: usize = self.plan().request_bytes_max() / 8;
         bytes.min(self.available_bytes().saturating_sub(small_bytes))
     }

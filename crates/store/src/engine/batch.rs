@@ -41,6 +41,22 @@ impl Batch {
         self.push(Kind::Put, family, key, value);
     }
 
+    /// Gives a key a value of about `bytes`, whose parts `write` passes to its argument.
+    pub(crate) fn put_streamed(
+        &mut self,
+        family: Family,
+        key: &[u8],
+        bytes: usize,
+        write: impl FnOnce(&mut dyn FnMut(&[u8])),
+    ) {
+        // Growing would copy the value, and unused capacity takes no physical memory.
+        self.bytes.reserve(2 * bytes);
+        self.bytes.extend_from_slice(key);
+        let key_end: usize = self.bytes.len();
+        write(&mut |part: &[u8]| self.bytes.extend_from_slice(part));
+        self.end_record(Kind::Put, family, key_end);
+    }
+
     /// Takes a key away; nothing happens if it is not there.
     pub fn delete(&mut self, family: Family, key: &[u8]) {
         self.push(Kind::Delete, family, key, &[]);
@@ -141,6 +157,10 @@ impl Batch {
         for part in value {
             self.bytes.extend_from_slice(part);
         }
+        self.end_record(kind, family, key_end);
+    }
+
+    fn end_record(&mut self, kind: Kind, family: Family, key_end: usize) {
         self.records.push(Record {
             kind,
             family,

@@ -1,4 +1,4 @@
-//! Stops a background read before a huge record, so that its caller can reserve the memory and then repeat the read.
+//! Stops apply or a background read before a huge record, so that its caller can reserve the memory and then repeat the read.
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -38,6 +38,10 @@ impl Gated {
         Some(self.wanted_bytes.load(Ordering::Relaxed)).filter(|bytes| *bytes > 0)
     }
 
+    fn check_key(&self, family: Family, key: &[u8]) -> Result<(), EngineError> {
+        HugeRecord::at(&*self.read, family, key).map_or(Ok(()), |record| self.check(&record))
+    }
+
     fn check(&self, record: &HugeRecord) -> Result<(), EngineError> {
         if record.bytes > self.permitted_bytes.load(Ordering::Relaxed) {
             self.wanted_bytes.store(record.bytes, Ordering::Relaxed);
@@ -49,10 +53,13 @@ impl Gated {
 
 impl Read for Gated {
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
-        if let Some(record) = HugeRecord::at(&*self.read, family, key) {
-            self.check(&record)?;
-        }
+        self.check_key(family, key)?;
         self.read.get(family, key)
+    }
+
+    fn get_uncached(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
+        self.check_key(family, key)?;
+        self.read.get_uncached(family, key)
     }
 
     fn scan(

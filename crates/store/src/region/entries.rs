@@ -19,7 +19,8 @@ use atoll_core::state::ReadState;
 use atoll_core::state::SlotName;
 use atoll_core::wire::{self, EntryFrame};
 use atoll_core::{
-    Allowance, Entry, Idempotency, Level, Operation, ReplicaId, SlotWrite, Timestamp, merge,
+    Allowance, DataType, Entry, Idempotency, Level, Operation, ReplicaId, SiblingLimit, SlotWrite,
+    Timestamp, merge,
 };
 
 use super::fields::Writer;
@@ -201,6 +202,7 @@ impl Work<'_> {
                 entry.operations.push(operation);
             }
         }
+        self.check_siblings_fit(&entry, request.sibling_limit, extent.bytes())?;
         allowance.check(entry.settling_bytes())?;
         let is_rewritten = entry.settle() || is_abridged;
         if is_abridged {
@@ -223,6 +225,26 @@ impl Work<'_> {
             Some(rejection) => Err(rejection.into()),
             None => Ok(entry),
         }
+    }
+
+    /// An entry of up to [`extent::VERSIONS_BYTES_MAX`] is exempt: old contexts already let each region add that much to a slot.
+    fn check_siblings_fit(
+        &self,
+        entry: &Entry,
+        limit: SiblingLimit,
+        entry_bytes: usize,
+    ) -> Result<(), Rejection> {
+        if entry_bytes <= extent::VERSIONS_BYTES_MAX || self.catalog.level < Level::ALLOWANCES {
+            return Ok(());
+        }
+        let regions: usize = self.catalog.regions.present().count();
+        // Texts and revision trees consist of single-writer records.
+        let has_siblings = |operation: &&Operation| -> bool {
+            (self.catalog.collections.get(&operation.collection))
+                .is_some_and(|spec| !matches!(spec.data_type, DataType::Text | DataType::Revisions))
+        };
+        (entry.operations.iter().filter(has_siblings))
+            .try_for_each(|operation| limit.check(operation, regions))
     }
 
     fn placement(&self) -> Placement<'_> {

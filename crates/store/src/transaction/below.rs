@@ -26,9 +26,12 @@ impl Transaction<'_> {
     ) -> Result<SlotPage, StoreError> {
         let prefix = slot_key::encode(at);
         let start = after.map(|path| slot_key::encode(&at.at(path.clone())));
-        let from = start
-            .as_deref()
-            .map_or(Bound::Included(&prefix[..]), Bound::Excluded);
+        let from: Bound<&[u8]> = match &start {
+            Some(start) => Bound::Excluded(&start[..]),
+            // The slot's own record can be huge, so it is not loaded twice.
+            None if self.slots.borrow().is_loaded(&prefix) => Bound::Excluded(&prefix[..]),
+            None => Bound::Included(&prefix[..]),
+        };
         let (mut keys, mut records, mut bytes) = (Vec::<u8>::new(), Vec::new(), 0);
         self.base.scan(
             Family::State,

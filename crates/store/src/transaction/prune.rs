@@ -53,6 +53,8 @@ impl Transaction<'_> {
             self.spill()?;
             self.forget_notes()?;
             self.prune_spilled(stable, due_at)?;
+            // The first spill of the next command would write a huge slot without releasing it.
+            self.spill_if_large()?;
         } else {
             self.forget_notes()?;
             for Overwritten { key, times } in self.slots.get_mut().take_overwritten() {

@@ -27,6 +27,8 @@ pub(super) const UNPRUNED: &[u8] = b"apply/unpruned/";
 pub(super) const NOTES: &[u8] = b"apply/notes/";
 /// Below the smallest node's limit for decoded slots.
 const SHARED_BYTES_MAX: usize = 2 << 20;
+/// Larger siblings are encoded one at a time, which saves a copy of their record.
+const STREAMED_BYTES: usize = 1 << 20;
 
 #[derive(Default)]
 pub(super) struct Slots {
@@ -166,6 +168,10 @@ impl Slots {
             0
         };
         cached.scanned = cached.slot.is_none().then_some(record);
+    }
+
+    pub(super) fn is_loaded(&self, key: &[u8]) -> bool {
+        (self.places.get(key)).is_some_and(|place| self.all[*place].slot.is_some())
     }
 
     /// Whether it has met a slot from `first` to `last`, both included.
@@ -333,6 +339,13 @@ impl Slots {
             let has_checksum = std::mem::replace(changed, Change::None) == Change::Checked;
             if slot.is_empty() {
                 batch.delete(Family::State, key);
+            } else if has_checksum
+                && slot.siblings.len() > 1
+                && decoded_bytes(slot) > STREAMED_BYTES
+            {
+                batch.put_streamed(Family::State, key, decoded_bytes(slot), |write| {
+                    slot::write_checked(slot, write);
+                });
             } else {
                 batch.put(Family::State, key, encoder.encode(slot, has_checksum));
             }

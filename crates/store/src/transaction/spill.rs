@@ -122,16 +122,19 @@ impl<'a> Transaction<'a> {
             let mut undo = std::mem::take(&mut self.undo);
             undo.iter_mut().rev().for_each(|step| self.swap(step));
             let of_entry = undo.iter().filter(|step| matches!(step, Undo::Slot(_)));
-            let growth = self.encode_into_overlay(of_entry.count())?;
+            let (batch, growth) = self.encode_for_overlay(of_entry.count())?;
+            self.base.write(batch)?;
             self.before_entry = Some(Mark {
                 ledger_growth: self.spilled_growth + growth,
             });
             self.base.begin()?;
             undo.iter_mut().for_each(|step| self.swap(step));
         }
-        let growth = self.encode_into_overlay(0)?;
+        let (batch, growth) = self.encode_for_overlay(0)?;
         self.spilled_growth += growth;
+        // Writing copies the batch, so the loaded records are released first.
         self.forget_decoded();
+        self.base.write(batch)?;
         for set in [
             &mut self.fresh_rows,
             &mut self.replaced,
@@ -168,16 +171,15 @@ impl<'a> Transaction<'a> {
         Ok(())
     }
 
-    /// The last `undone` writes of slots are not in force. Returns by how much the ledger grows.
-    fn encode_into_overlay(&mut self, undone: usize) -> Result<i64, StoreError> {
+    /// The last `undone` writes of slots are not in force. Also returns by how much the ledger grows.
+    fn encode_for_overlay(&mut self, undone: usize) -> Result<(Batch, i64), StoreError> {
         let mut batch = Batch::new();
         self.slots
             .get_mut()
             .write_temporary(&self.base, undone, &mut batch)?;
         self.encode(&mut batch);
-        self.base.write(batch)?;
         self.note_fresh_rows();
-        Ok(self.decoded_ledger_growth())
+        Ok((batch, self.decoded_ledger_growth()))
     }
 }
 

@@ -62,6 +62,7 @@ mod revisions;
 mod rules;
 mod searches;
 mod shown;
+mod sibling_limit;
 mod spans;
 mod stable;
 mod texts;
