@@ -295,7 +295,7 @@ memory-test: build ## send the most expensive request of every route to nodes wi
 	@python3 e2e/memory/upgrading.py "$$(e2e/mixed/build.sh cccf6d2b)" "$(CARGO_TARGET_DIR)/debug/atoll" $(if $(CGROUP),--cgroup "$(CGROUP)")
 	$(if $(CGROUP),@python3 e2e/memory/crash_loop.py "$(CARGO_TARGET_DIR)/debug/atoll" --cgroup "$(CGROUP)")
 	$(if $(CGROUP),@python3 e2e/memory/copying.py "$(CARGO_TARGET_DIR)/debug/atoll" --cgroup "$(CGROUP)")
-	$(if $(CGROUP),@for kind in plain escaped mixed document; do python3 e2e/memory/siblings.py "$(CARGO_TARGET_DIR)/debug/atoll" $$kind --cgroup "$(CGROUP)" || exit; done)
+	$(if $(CGROUP),@for kind in plain escaped mixed map; do python3 e2e/memory/siblings.py "$(CARGO_TARGET_DIR)/debug/atoll" $$kind --cgroup "$(CGROUP)" || exit; done)
 	@python3 e2e/memory/deleting.py "$(CARGO_TARGET_DIR)/debug/atoll" --shrink 10 --verify $(if $(CGROUP),--cgroup "$(CGROUP)")
 	@python3 e2e/memory/run.py "$(CARGO_TARGET_DIR)/debug/atoll" $(if $(CGROUP),--cgroup "$(CGROUP)") $(MEMORY_ARGS)
 

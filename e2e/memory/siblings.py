@@ -28,14 +28,14 @@ KINDS: dict[str, tuple[str, int]] = {
     "plain": ("register", 8_300_000),
     "escaped": ("register", 14_400_000),
     "mixed": ("mixed", 8_300_000),
-    "document": ("document", 8_300_000),
+    "map": ("map", 8_300_000),
 }
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("program")
-    parser.add_argument("kind", choices=KINDS, help="random bytes or control characters in a Register, a Redis string, or a field of a Document")
+    parser.add_argument("kind", choices=KINDS, help="random bytes or control characters in a Register, a Redis string, or a field of a Map")
     parser.add_argument("--cgroup", type=Path, required=True, help="as for run.py")
     parser.add_argument("--regions", type=int, choices=range(2, 17), default=16, metavar="2..16", help="default: 16")
     parser.add_argument("--limit-mib", type=int, default=512, help="the memory limit of every node (default: 512)")
@@ -87,7 +87,7 @@ def check(kind: str, nodes: list[Node]) -> None:
             switch_link("resumeLink", source, receiver)
             wait_until(partial(has, receiver, last_write(source)), nodes)
             report(f"{count} siblings of {stored_bytes} bytes")
-    print(f"{sum(reader.result() for reader in readers)} reads were served", flush=True)
+    print(f"{sum(reader.result() for reader in readers)} reads got a final response", flush=True)
     receiver.restart()
     wait_until(partial(has, receiver, last_write(others[-1])), nodes)
     report("restart")
@@ -101,20 +101,21 @@ def check(kind: str, nodes: list[Node]) -> None:
 def write(kind: str, writer: Node, stored_bytes: int, may_exceed: bool = False) -> Request:
     """With `may_exceed`, a rejection for the size counts as served."""
     data = random.Random(writer.region).randbytes(stored_bytes)
-    if kind == "document":
-        return web("PUT", path_of(kind), {"field": base64.b64encode(data)[:stored_bytes].decode()}, also=[413] if may_exceed else [])
-    if kind == "escaped":
+    commands: dict[str, list[object]] = {
+        "plain": ["SET", "register:siblings", data],
         # JSON uses six bytes for a control character.
-        data = writer.region.encode().ljust(stored_bytes // 6, b"\x01")
-    key = "siblings" if kind == "mixed" else "register:siblings"
-    return redis(["SET", key, data], final=b"regions can write concurrently needs nodes with at least" if may_exceed else None)
+        "escaped": ["SET", "register:siblings", writer.region.encode().ljust(stored_bytes // 6, b"\x01")],
+        "mixed": ["SET", "siblings", data],
+        "map": ["HSET", "map:siblings", "field", base64.b64encode(data)[:stored_bytes]],
+    }
+    return redis(commands[kind], final=b"regions can write concurrently needs nodes with at least" if may_exceed else None)
 
 
 def read_until(done: threading.Event, node: Node, path: str) -> int:
-    """Returns how many reads were served."""
+    """Returns how many reads were served, or rejected as too large for the node."""
     served, deadline = 0, time.monotonic() + TIMEOUT_SECONDS
     while not done.wait(0.2) and time.monotonic() < deadline:
-        served += web("GET", path)(node)
+        served += web("GET", path, also=[413])(node)
     return served
 
 
