@@ -190,15 +190,25 @@ impl Region {
     /// # Errors
     /// As [`Region::open`]; this is as it was then.
     pub fn reload(&mut self) -> Result<(), StoreError> {
-        if let Some(region) = Region::open(Arc::clone(&self.engine))? {
+        if let Some(stored) = Region::open(Arc::clone(&self.engine))? {
+            // Every field is listed, so that a new setting cannot silently return to its default.
             *self = Region {
+                engine: stored.engine,
+                identity: stored.identity,
+                applied: stored.applied,
+                catalog: stored.catalog,
+                retained: stored.retained,
+                recovery: stored.recovery,
+                may_have_deferred: stored.may_have_deferred,
+                log_head: stored.log_head,
+                is_alone: self.is_alone,
+                permitted_record_bytes: self.permitted_record_bytes,
                 inline_history_max: self.inline_history_max,
                 limits: self.limits,
                 bulk_deletes_min: self.bulk_deletes_min,
                 deferred_deletes_min: self.deferred_deletes_min,
                 abridged_batch_min: self.abridged_batch_min,
                 immediate_index_work_max: self.immediate_index_work_max,
-                ..region
             };
         }
         Ok(())

@@ -74,7 +74,9 @@ impl Restore {
                 .flat_map(|one| &one.edits)
                 .map(edit_bytes)
                 .sum();
-            let _memory = self.data.memory().charge(Pool::Reads, EDIT_COPIES * bytes);
+            // Apply can wait for reads, and this memory is held until the page is applied.
+            let memory = self.data.memory();
+            let _memory = memory.charge(Pool::Requests, EDIT_COPIES * bytes);
             // The restore's own first write makes the database look newer, but only a client deletes it.
             let known = current.take().filter(|(name, ..)| *name == page.name);
             let is_newer = match known {

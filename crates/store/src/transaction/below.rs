@@ -28,8 +28,8 @@ impl Transaction<'_> {
         let start = after.map(|path| slot_key::encode(&at.at(path.clone())));
         let from: Bound<&[u8]> = match &start {
             Some(start) => Bound::Excluded(&start[..]),
-            // The slot's own record can be huge, so it is not loaded twice.
-            None if self.slots.borrow().is_loaded(&prefix) => Bound::Excluded(&prefix[..]),
+            // A large record is not loaded twice. Any other is included, since the record cache keeps only complete scans.
+            None if self.slots.borrow().holds_large(&prefix) => Bound::Excluded(&prefix[..]),
             None => Bound::Included(&prefix[..]),
         };
         let (mut keys, mut records, mut bytes) = (Vec::<u8>::new(), Vec::new(), 0);

@@ -170,8 +170,11 @@ impl Slots {
         cached.scanned = cached.slot.is_none().then_some(record);
     }
 
-    pub(super) fn is_loaded(&self, key: &[u8]) -> bool {
-        (self.places.get(key)).is_some_and(|place| self.all[*place].slot.is_some())
+    /// Whether the slot is loaded, and is large or may have replaced a large one.
+    pub(super) fn holds_large(&self, key: &[u8]) -> bool {
+        (self.places.get(key))
+            .and_then(|place| self.all[*place].slot.as_ref())
+            .is_some_and(|slot| decoded_bytes(slot) + self.replaced_bytes > STREAMED_BYTES)
     }
 
     /// Whether it has met a slot from `first` to `last`, both included.

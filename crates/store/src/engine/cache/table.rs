@@ -8,7 +8,7 @@
 use std::hash::{BuildHasher as _, RandomState};
 use std::ops::Bound;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use foldhash::SharedSeed;
@@ -274,10 +274,14 @@ impl Commit<'_> {
 
 type Items = Cache<Name<Box<[u8]>>, Item, ByMemory, SeedableRandomState>;
 
+/// Clients choose the keys, so the hash seeds come from the operating system.
+fn random_seed() -> u64 {
+    RandomState::new().hash_one(())
+}
+
 fn empty_items(capacity_bytes: u64) -> Items {
-    // Clients choose the keys, so the seed comes from the operating system.
-    let seed: u64 = RandomState::new().hash_one(capacity_bytes);
-    let hasher = SeedableRandomState::with_seed(seed, SharedSeed::global_random());
+    static SHARED: LazyLock<SharedSeed> = LazyLock::new(|| SharedSeed::from_u64(random_seed()));
+    let hasher = SeedableRandomState::with_seed(random_seed(), &SHARED);
     Cache::with(
         capacity_bytes,
         ByMemory,

@@ -48,6 +48,7 @@ mod members;
 mod mixed;
 mod old_contexts;
 mod pages;
+mod record_loads;
 mod recovery;
 mod redis_clients;
 mod redis_increments;
