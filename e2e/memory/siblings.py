@@ -7,6 +7,7 @@ Clients read the key meanwhile. Prints that region's peak memory after each step
 import argparse
 import base64
 import contextlib
+import http.client
 import itertools
 import random
 import tempfile
@@ -16,6 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 
+import protocols
 import workloads
 from nodes import COLLECTIONS, LIMITS_MIB, Node, configure, free_ports
 from protocols import TIMEOUT_SECONDS, Request, redis, web
@@ -23,6 +25,7 @@ from run import fetch, has, wait_for_replication, wait_until
 
 READERS = 4
 MEMORY_PER_RECORD = 5
+HUGE_BYTES = 16 << 20
 # The collection of each kind of value, and about the largest size as stored that a small store accepts at 512 MiB.
 KINDS: dict[str, tuple[str, int]] = {
     "plain": ("register", 8_300_000),
@@ -79,6 +82,7 @@ def check(kind: str, nodes: list[Node]) -> None:
         wait_until(partial(write(kind, node, stored_bytes), node), nodes)
         wait_until(partial(web("PUT", last_write(node), 1), node), nodes)
 
+    huge_times: list[float] = []
     with ThreadPoolExecutor(READERS) as pool, contextlib.ExitStack() as reading:
         done = threading.Event()
         reading.callback(done.set)
@@ -87,7 +91,13 @@ def check(kind: str, nodes: list[Node]) -> None:
             switch_link("resumeLink", source, receiver)
             wait_until(partial(has, receiver, last_write(source)), nodes)
             report(f"{count} siblings of {stored_bytes} bytes")
-    print(f"{sum(reader.result() for reader in readers)} reads got a final response", flush=True)
+            if count * stored_bytes > HUGE_BYTES:
+                huge_times.append(time.monotonic())
+    served: list[float] = [began for reader in readers for began in reader.result()]
+    if len(huge_times) > 1:
+        count = sum(began > huge_times[0] for began in served)
+        print(f"{count} reads of the huge record were served", flush=True)
+        assert count, "no read of the huge record ran beside apply"
     receiver.restart()
     wait_until(partial(has, receiver, last_write(others[-1])), nodes)
     report("restart")
@@ -111,11 +121,17 @@ def write(kind: str, writer: Node, stored_bytes: int, may_exceed: bool = False) 
     return redis(commands[kind], final=b"regions can write concurrently needs nodes with at least" if may_exceed else None)
 
 
-def read_until(done: threading.Event, node: Node, path: str) -> int:
-    """Returns how many reads were served, or rejected as too large for the node."""
-    served, deadline = 0, time.monotonic() + TIMEOUT_SECONDS
-    while not done.wait(0.2) and time.monotonic() < deadline:
-        served += web("GET", path, also=[413])(node)
+def read_until(done: threading.Event, node: Node, path: str) -> list[float]:
+    """Returns when each served read began. The node may reject a read as too large, or as retryable."""
+    served: list[float] = []
+    deadline: float = time.monotonic() + TIMEOUT_SECONDS
+    while not done.wait(0.2) and (began := time.monotonic()) < deadline:
+        with contextlib.suppress(ConnectionError, http.client.IncompleteRead):
+            status, _, body = protocols.fetch(node, path)
+            if status < 400:
+                served.append(began)
+            elif status != 413:
+                protocols.rejected(status, body)
     return served
 
 
